@@ -84,7 +84,9 @@ fn passes_without_bug(campaign: &'static str, seed: u64) -> bool {
 fn assert_found_only_with_bug(bug: Bug) {
     let case = case(bug).expect("the bug has a campaign");
     let found = hunt(case).expect("the campaign is built in");
-    let (campaign, within, checker) = (case.campaign, case.within, case.checker);
+    let campaign = case.campaign;
+    let within = case.within;
+    let checker = case.checker;
     assert!(found.is_some(), "{}: {checker} did not find it in {within} seeds of {campaign}", bug.name());
     for seed in seeds(case) {
         assert!(passes_without_bug(campaign, seed), "{campaign} with seed {seed} and no bug is not as expected");
@@ -104,7 +106,8 @@ fn a_replaced_node_hands_over_its_siblings() {
 
 fn shrinking_needs_a_pass_without_the_bug() {
     let mut elsewhere = *case(Bug::StaleDigest).expect("the bug has a campaign");
-    (elsewhere.campaign, elsewhere.checker) = ("stale-reads", "monotonic-reads");
+    elsewhere.campaign = "stale-reads";
+    elsewhere.checker = "monotonic-reads";
     let budget = Budget { until: None, processor: None, trials_max: 10 };
     let refused =
         shrink_planted(&elsewhere, 4, 1, budget).expect_err("reads are non-monotonic without the bug").to_string();

@@ -28,7 +28,8 @@ impl Pace {
     /// periodically.
     pub(crate) fn save_if_due(&mut self, tallies: impl IntoIterator<Item = Changes>, save: impl FnOnce()) {
         let add = |a: Changes, b: Changes| Changes { urgent: a.urgent + b.urgent, other: a.other + b.other };
-        let (changes, began) = (tallies.into_iter().fold(Changes::default(), add), Instant::now());
+        let changes = tallies.into_iter().fold(Changes::default(), add);
+        let began = Instant::now();
         let is_paused = self.paused_until.is_some_and(|until| began < until);
         if changes == self.saved || (is_paused && changes.urgent == self.saved.urgent) {
             return;

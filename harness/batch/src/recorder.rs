@@ -74,7 +74,8 @@ impl Recorder {
     /// Returns an explanation if too few runs finished for the campaign to count. An interruption
     /// explains by itself why no run was started.
     pub(crate) fn too_few_runs_reason(&self, interrupted: bool) -> Option<String> {
-        let (runs, finished) = (self.tally.runs(), self.tally.finished);
+        let runs = self.tally.runs();
+        let finished = self.tally.finished;
         match self.min_finished_runs {
             Some(minimum) if finished < minimum => {
                 Some(format!("too few runs: {finished} reached a verdict, but --at-least requires {minimum}"))

@@ -28,7 +28,8 @@ pub fn watch_signals(stop: Arc<AtomicBool>) -> Result<Arc<AtomicBool>, BatchErro
 /// Like [`watch_signals`], but each signal sets the flags of the next stage. A signal after the last
 /// stage exits the process.
 pub fn watch_signals_in_stages(stages: Vec<Vec<Arc<AtomicBool>>>) -> Result<(), BatchError> {
-    let (signals, mut stages) = (block_signals()?, stages.into_iter());
+    let signals = block_signals()?;
+    let mut stages = stages.into_iter();
     // Lives as long as the process; the other threads inherit the blocked signals.
     thread::spawn(move || {
         for _ in hearsay_machine::signals::distinct(signals) {

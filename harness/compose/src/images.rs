@@ -8,7 +8,8 @@ use crate::role::Role;
 
 /// Returns the image for each parameter.
 pub(crate) fn convert(project: &str, roles: &mut [Role]) -> BTreeMap<String, String> {
-    let (mut images, mut local) = (Vec::new(), BTreeSet::new());
+    let mut images = Vec::new();
+    let mut local = BTreeSet::new();
     for role in roles.iter_mut() {
         // The default is the name that `docker compose build` gives the image.
         let image = take(&mut role.keys, "/image", text)

@@ -52,7 +52,8 @@ pub(crate) fn simplify(name: &str) -> String {
 
 /// Returns `stem`, followed by a number if that is necessary to make it unique.
 pub(crate) fn unused(stem: &str, separator: &str, is_taken: impl Fn(&str) -> bool) -> String {
-    let (mut name, mut number) = (stem.to_owned(), 1);
+    let mut name = stem.to_owned();
+    let mut number = 1;
     while is_taken(&name) {
         number += 1;
         name = format!("{stem}{separator}{number}");

@@ -77,7 +77,9 @@ fn line_pattern(line: &str) -> Option<String> {
     }
 
     // A phrase is a run of constant words that only single spaces separate.
-    let (mut pattern, mut count, mut continues_phrase) = (String::new(), 0, false);
+    let mut pattern = String::new();
+    let mut count = 0;
+    let mut continues_phrase = false;
     for (word, separator) in words(line) {
         let is_constant = !word.is_empty() && !has_digit(word) && !has_random_case(word) && !DATE_WORDS.contains(&word);
         if is_constant && count < WORDS_MAX {

@@ -229,96 +229,97 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
+            #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
 
-        #[test]
-        fn every_shape_blocks_pairs_of_distinct_known_ends_once(nodes in 2u16..=50, seed: u64) {
-            for shape in PartitionShape::ALL.into_iter().filter(|shape| nodes >= shape.nodes_min()) {
-                let blocked = draw(shape, nodes, seed);
-                prop_assert!(blocked.is_sorted_by(|one, next| one < next), "{shape}: {blocked:?}");
-                for (from, to) in &blocked {
-                    prop_assert_ne!(from, to);
-                    for end in [from, to] {
-                        match end {
-                            Endpoint::Node(node) => prop_assert!((1..=nodes).contains(&node.0)),
-                            Endpoint::Clients => prop_assert_eq!(shape, PartitionShape::Clients),
+            #[test]
+            fn every_shape_blocks_pairs_of_distinct_known_ends_once(nodes in 2u16..=50, seed: u64) {
+                for shape in PartitionShape::ALL.into_iter().filter(|shape| nodes >= shape.nodes_min()) {
+                    let blocked = draw(shape, nodes, seed);
+                    prop_assert!(blocked.is_sorted_by(|one, next| one < next), "{shape}: {blocked:?}");
+                    for (from, to) in &blocked {
+                        prop_assert_ne!(from, to);
+                        for end in [from, to] {
+                            match end {
+                                Endpoint::Node(node) => prop_assert!((1..=nodes).contains(&node.0)),
+                                Endpoint::Clients => prop_assert_eq!(shape, PartitionShape::Clients),
+                            }
                         }
                     }
+                    prop_assert_eq!(&blocked, &draw(shape, nodes, seed));
                 }
-                prop_assert_eq!(&blocked, &draw(shape, nodes, seed));
             }
-        }
 
-        #[test]
-        fn halves_are_two_groups_that_see_only_themselves(nodes in 2u16..=50, seed: u64) {
-            for shape in [PartitionShape::Halves, PartitionShape::RandomHalves] {
-                let groups = components(nodes, &draw(shape, nodes, seed));
-                prop_assert_eq!(sizes(&groups), vec![usize::from(nodes / 2), usize::from(nodes.div_ceil(2))]
-                    .into_iter().take(groups.len()).collect::<Vec<_>>());
+            #[test]
+            fn halves_are_two_groups_that_see_only_themselves(nodes in 2u16..=50, seed: u64) {
+                for shape in [PartitionShape::Halves, PartitionShape::RandomHalves] {
+                    let groups = components(nodes, &draw(shape, nodes, seed));
+                    prop_assert_eq!(sizes(&groups), vec![usize::from(nodes / 2), usize::from(nodes.div_ceil(2))]
+                        .into_iter().take(groups.len()).collect::<Vec<_>>());
+                    prop_assert_eq!(groups.len(), 2);
+                }
+                let first: BTreeSet<NodeId> = (1..=nodes / 2).map(NodeId).collect();
+                prop_assert!(components(nodes, &draw(PartitionShape::Halves, nodes, seed)).contains(&first));
+            }
+
+            #[test]
+            fn isolate_one_leaves_one_alone(nodes in 2u16..=50, seed: u64) {
+                let blocked = draw(PartitionShape::IsolateOne, nodes, seed);
+                let groups = components(nodes, &blocked);
+                prop_assert!(is_symmetric(&blocked));
                 prop_assert_eq!(groups.len(), 2);
+                prop_assert!(groups.iter().any(|group| group.len() == 1));
             }
-            let first: BTreeSet<NodeId> = (1..=nodes / 2).map(NodeId).collect();
-            prop_assert!(components(nodes, &draw(PartitionShape::Halves, nodes, seed)).contains(&first));
-        }
 
-        #[test]
-        fn isolate_one_leaves_one_alone(nodes in 2u16..=50, seed: u64) {
-            let blocked = draw(PartitionShape::IsolateOne, nodes, seed);
-            let groups = components(nodes, &blocked);
-            prop_assert!(is_symmetric(&blocked));
-            prop_assert_eq!(groups.len(), 2);
-            prop_assert!(groups.iter().any(|group| group.len() == 1));
-        }
+            #[test]
+            fn on_the_majorities_ring_everyone_sees_a_majority_and_no_two_the_same(nodes in 3u16..=50, seed: u64) {
+                let blocked = draw(PartitionShape::MajoritiesRing, nodes, seed);
+                prop_assert!(is_symmetric(&blocked));
+                let reaches = reaches(nodes, &blocked);
+                let distinct: BTreeSet<_> = reaches.values().collect();
+                prop_assert_eq!(distinct.len(), usize::from(nodes), "two see the same: {:?}", reaches);
+                let majority = usize::from(nodes / 2 + 1);
+                for seen in reaches.values() {
+                    prop_assert!(seen.len() >= majority);
+                    prop_assert!(nodes == 3 || seen.len() <= majority + 1, "{} see {}", nodes, seen.len());
+                    prop_assert!(nodes == 3 || seen.len() < usize::from(nodes));
+                }
+            }
 
-        #[test]
-        fn on_the_majorities_ring_everyone_sees_a_majority_and_no_two_the_same(nodes in 3u16..=50, seed: u64) {
-            let blocked = draw(PartitionShape::MajoritiesRing, nodes, seed);
-            prop_assert!(is_symmetric(&blocked));
-            let reaches = reaches(nodes, &blocked);
-            let distinct: BTreeSet<_> = reaches.values().collect();
-            prop_assert_eq!(distinct.len(), usize::from(nodes), "two see the same: {:?}", reaches);
-            let majority = usize::from(nodes / 2 + 1);
-            for seen in reaches.values() {
-                prop_assert!(seen.len() >= majority);
-                prop_assert!(nodes == 3 || seen.len() <= majority + 1, "{} see {}", nodes, seen.len());
-                prop_assert!(nodes == 3 || seen.len() < usize::from(nodes));
+            #[test]
+            fn a_bridge_sees_all_and_joins_two_halves(nodes in 3u16..=50, seed: u64) {
+                let blocked = draw(PartitionShape::Bridge, nodes, seed);
+                prop_assert!(is_symmetric(&blocked));
+                let reaches = reaches(nodes, &blocked);
+                let (bridges, sides): (Vec<_>, Vec<_>) = reaches.values().partition(|seen| seen.len() == usize::from(nodes));
+                prop_assert_eq!(bridges.len(), 1);
+                let sides: BTreeSet<_> = sides.into_iter().cloned().collect();
+                prop_assert_eq!(sides.len(), 2);
+                let mut both = sides.iter();
+                let one = both.next().expect("one side");
+    let other = both.next().expect("other side");
+                prop_assert_eq!(one.intersection(other).count(), 1, "they share the bridge alone");
+                prop_assert!(one.len().abs_diff(other.len()) <= 1);
+            }
+
+            #[test]
+            fn one_way_leaves_the_reverse_direction_open(nodes in 2u16..=50, seed: u64) {
+                let blocked = draw(PartitionShape::OneWay, nodes, seed);
+                for (from, to) in &blocked {
+                    prop_assert!(!blocked.contains(&(*to, *from)));
+                }
+                let sources: BTreeSet<_> = blocked.iter().map(|(from, _)| *from).collect();
+                let destinations: BTreeSet<_> = blocked.iter().map(|(_, to)| *to).collect();
+                prop_assert_eq!(sources.len() + destinations.len(), usize::from(nodes));
+                prop_assert_eq!(blocked.len(), sources.len() * destinations.len());
+            }
+
+            #[test]
+            fn clients_are_cut_from_some_nodes_and_never_from_all(nodes in 2u16..=50, seed: u64) {
+                let blocked = draw(PartitionShape::Clients, nodes, seed);
+                prop_assert!(is_symmetric(&blocked));
+                let cut = blocked.iter().filter(|(from, _)| *from == Endpoint::Clients).count();
+                prop_assert!((1..usize::from(nodes)).contains(&cut));
+                prop_assert_eq!(blocked.len(), 2 * cut);
             }
         }
-
-        #[test]
-        fn a_bridge_sees_all_and_joins_two_halves(nodes in 3u16..=50, seed: u64) {
-            let blocked = draw(PartitionShape::Bridge, nodes, seed);
-            prop_assert!(is_symmetric(&blocked));
-            let reaches = reaches(nodes, &blocked);
-            let (bridges, sides): (Vec<_>, Vec<_>) = reaches.values().partition(|seen| seen.len() == usize::from(nodes));
-            prop_assert_eq!(bridges.len(), 1);
-            let sides: BTreeSet<_> = sides.into_iter().cloned().collect();
-            prop_assert_eq!(sides.len(), 2);
-            let mut both = sides.iter();
-            let (one, other) = (both.next().expect("one side"), both.next().expect("other side"));
-            prop_assert_eq!(one.intersection(other).count(), 1, "they share the bridge alone");
-            prop_assert!(one.len().abs_diff(other.len()) <= 1);
-        }
-
-        #[test]
-        fn one_way_leaves_the_reverse_direction_open(nodes in 2u16..=50, seed: u64) {
-            let blocked = draw(PartitionShape::OneWay, nodes, seed);
-            for (from, to) in &blocked {
-                prop_assert!(!blocked.contains(&(*to, *from)));
-            }
-            let sources: BTreeSet<_> = blocked.iter().map(|(from, _)| *from).collect();
-            let destinations: BTreeSet<_> = blocked.iter().map(|(_, to)| *to).collect();
-            prop_assert_eq!(sources.len() + destinations.len(), usize::from(nodes));
-            prop_assert_eq!(blocked.len(), sources.len() * destinations.len());
-        }
-
-        #[test]
-        fn clients_are_cut_from_some_nodes_and_never_from_all(nodes in 2u16..=50, seed: u64) {
-            let blocked = draw(PartitionShape::Clients, nodes, seed);
-            prop_assert!(is_symmetric(&blocked));
-            let cut = blocked.iter().filter(|(from, _)| *from == Endpoint::Clients).count();
-            prop_assert!((1..usize::from(nodes)).contains(&cut));
-            prop_assert_eq!(blocked.len(), 2 * cut);
-        }
-    }
 }

@@ -96,7 +96,8 @@ impl When {
     pub fn read(node: &Node, reader: &mut Reader) -> Option<When> {
         let fields = reader.section(node, "when", TRIGGER_KEYS)?;
         let event = read_event(&fields, reader);
-        let (occurrence, within_ms) = (fields.range("occurrence", reader), fields.number("within", reader));
+        let occurrence = fields.range("occurrence", reader);
+        let within_ms = fields.number("within", reader);
 
         let default = if event == Some(Event::LeaderChange) { Provocation::Failover } else { Provocation::None };
         let provoke = fields.word("provoke", reader).unwrap_or(default);

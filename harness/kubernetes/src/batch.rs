@@ -66,7 +66,8 @@ impl Batch {
         let copies = tempfile::tempdir()?;
         for number in 1..=self.shards {
             let mut shard = Shard::WHOLE;
-            (shard.number, shard.of) = (number, self.shards);
+            shard.number = number;
+            shard.of = self.shards;
             let [local, copy] = [self.store.as_path(), copies.path()]
                 .map(|store| Options::from_campaign(campaign, overrides, Some(shard), store, Duration::ZERO));
             if local.state.exists() {

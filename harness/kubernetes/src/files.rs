@@ -154,7 +154,8 @@ impl Files {
     /// Adds a file, and the files that it needs if it is a script that runs in `directory`.
     fn add_program(&mut self, path: PathBuf, directory: &Path) -> Result<(), Error> {
         self.program_directories.insert(directory.to_owned());
-        let (mut pending, mut searched) = (vec![path], BTreeSet::new());
+        let mut pending = vec![path];
+        let mut searched = BTreeSet::new();
         while let Some(path) = pending.pop() {
             self.add_file(&path)?;
             let failed = |error| unreadable(&path, error);

@@ -34,7 +34,8 @@ impl Pod {
     pub(crate) fn parse(pod: &Value) -> Option<Pod> {
         let metadata = &pod["metadata"];
         let index: u64 = text(&metadata["annotations"]["batch.kubernetes.io/job-completion-index"]).parse().ok()?;
-        let (name, is_terminating) = (text(&metadata["name"]).to_owned(), !metadata["deletionTimestamp"].is_null());
+        let name = text(&metadata["name"]).to_owned();
+        let is_terminating = !metadata["deletionTimestamp"].is_null();
         Some(Pod { name, shard: index + 1, state: state_of(pod), is_terminating })
     }
 }
@@ -43,8 +44,10 @@ fn state_of(pod: &Value) -> State {
     let status = &pod["status"];
     let container = items(&status["containerStatuses"]).iter().find(|container| container["name"] == CONTAINER);
     let container = container.unwrap_or(&Value::Null);
-    let (image, state) = (text(&container["image"]), &container["state"]);
-    let (waiting, terminated) = (&state["waiting"], &state["terminated"]);
+    let image = text(&container["image"]);
+    let state = &container["state"];
+    let waiting = &state["waiting"];
+    let terminated = &state["terminated"];
     let scheduling = items(&status["conditions"]).iter().find(|condition| condition["reason"] == "Unschedulable");
 
     if !pod["metadata"]["deletionTimestamp"].is_null() && state["running"].is_null() {

@@ -110,7 +110,8 @@ impl Kubectl {
         input: Option<&Value>,
         mut output: File,
     ) -> io::Result<BufReader<File>> {
-        let (mut manifest, mut stderr) = (tempfile()?, tempfile()?);
+        let mut manifest = tempfile()?;
+        let mut stderr = tempfile()?;
         manifest.write_all(input.map(Value::to_string).unwrap_or_default().as_bytes())?;
         manifest.rewind()?;
 
@@ -141,15 +142,18 @@ impl Kubectl {
     }
 
     fn wait(&self, mut child: Child, output: &File, stderr: &File) -> io::Result<ExitStatus> {
-        let (mut printed, mut last_output) = (0, Instant::now());
-        let (mut shown, mut first_text) = (0, None);
+        let mut printed = 0;
+        let mut last_output = Instant::now();
+        let mut shown = 0;
+        let mut first_text = None;
         while last_output.elapsed() < SILENCE_MAX && self.pause(POLL_INTERVAL) {
             if let Some(status) = child.try_wait()? {
                 return Ok(status);
             }
             let length = output.metadata()?.len();
             if length > printed {
-                (printed, last_output) = (length, Instant::now());
+                printed = length;
+                last_output = Instant::now();
             }
 
             let mut text = [0; 4096];

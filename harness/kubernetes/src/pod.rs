@@ -106,7 +106,8 @@ pub(crate) fn status(root: &Path) -> io::Result<Status> {
     let first = first_error.unwrap_or(lines.len().saturating_sub(ERROR_LINES_MAX));
     let errors = lines[first..lines.len().min(first + ERROR_LINES_MAX)].join("\n");
 
-    let (commit, root) = (hearsay_engine::commit().to_owned(), root.display().to_string());
+    let commit = hearsay_engine::commit().to_owned();
+    let root = root.display().to_string();
     let mut status = Status { commit, root, tallies, exit_code, is_evicted: Path::new(EVICTED).exists(), errors };
 
     // The verdicts of such a shard are about another system than the user's.
@@ -134,7 +135,8 @@ pub(crate) fn send() -> io::Result<()> {
     let mut archive = archive::Writer::new(io::stdout().lock());
     for entry in store.chain(WalkDir::new(RESULTS)) {
         let entry = entry?;
-        let (path, metadata) = (entry.path(), entry.metadata()?);
+        let path = entry.path();
+        let metadata = entry.metadata()?;
         if metadata.is_dir() {
             archive.directory(path)?;
         } else if metadata.is_file() {

@@ -72,7 +72,8 @@ impl<'a> Relocation<'a> {
     }
 
     fn replace(&self, text: &str, escape: fn(&str) -> String) -> String {
-        let (files, remote_store) = (format!("{}/{FILES}", self.root), format!("{}/{STORE}", self.root));
+        let files = format!("{}/{FILES}", self.root);
+        let remote_store = format!("{}/{STORE}", self.root);
         let text = text.replace(&format!("{files}/"), "/").replace(&files, "/");
         let store: PathBuf = self.store.components().collect();
 

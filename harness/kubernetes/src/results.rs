@@ -66,7 +66,8 @@ impl<'a> Results<'a> {
         }
 
         for entry in fs::read_dir(unpacked.join(RESULTS))? {
-            let (source, file) = (entry?.path(), self.scratch.path().join(format!("shard-{shard}.json")));
+            let source = entry?.path();
+            let file = self.scratch.path().join(format!("shard-{shard}.json"));
             if source.extension().is_some_and(|extension| extension == "json") {
                 relocation.move_file(&source, &file)?;
                 self.files.push(file);
@@ -94,7 +95,8 @@ impl<'a> Results<'a> {
     /// Records a failure that the shard's results may not show. Returns an error if the other shards
     /// would run nothing either.
     fn check_exit(&mut self, shard: u64, status: &Status, errors: &str) -> Result<(), Error> {
-        let (shard, errors) = (format!("shard {shard}/{}", self.batch.shards), errors.trim_start_matches("error: "));
+        let shard = format!("shard {shard}/{}", self.batch.shards);
+        let errors = errors.trim_start_matches("error: ");
         let code = status.exit_code.unwrap_or_default();
         if code == i32::from(EXIT_USAGE) {
             let error = Error::Input(format!(
@@ -177,7 +179,8 @@ impl<'a> Results<'a> {
                     }
 
                     let check = checks.entry(name.clone()).or_default();
-                    (check.outcome, check.runs) = (check.outcome.max(finding.outcome), check.runs + finding.runs);
+                    check.outcome = check.outcome.max(finding.outcome);
+                    check.runs += finding.runs;
                     tally.outcome = tally.outcome.max(finding.outcome);
                     check.findings.insert(kind.clone(), finding);
                     self.notes.insert(format!("The findings of the pod {pod} count, {remark}."));

@@ -188,13 +188,15 @@ impl<'a> Watch<'a> {
 
         let shard = self.shards.entry(pod.shard).or_default();
         let expected: u64 = status.tallies.iter().filter_map(|tally| tally.by_outcome.get(&Outcome::AsExpected)).sum();
-        (shard.runs, shard.unexpected_runs) = (status.runs(), status.runs() - expected);
+        shard.runs = status.runs();
+        shard.unexpected_runs = status.runs() - expected;
         self.results.unretrieved.insert(pod.name.clone(), status.clone());
 
         if status.exit_code.is_some() && (!status.is_evicted || status.has_failure()) {
             self.retrieve(pod, &status)?;
         }
-        (self.last_response, self.obstacle) = (Some(Instant::now()), None);
+        self.last_response = Some(Instant::now());
+        self.obstacle = None;
         Ok(())
     }
 
@@ -220,7 +222,9 @@ impl<'a> Watch<'a> {
         self.results.unretrieved.remove(&pod.name);
         shard.is_done = true;
 
-        let (outcome, runs, store) = (status.outcome().words(), counted(shard.runs, "run"), self.batch.store.display());
+        let outcome = status.outcome().words();
+        let runs = counted(shard.runs, "run");
+        let store = self.batch.store.display();
         let page = self.batch.states.get(&pod.shard).map(|state| state.with_extension("html"));
         let page = page.map_or(String::new(), |page| format!("; table of sites: {}", page.display()));
         (self.show)(Event::Message(format!("{name}: {outcome}; {runs}, {stored} copied to {store}{page}")));
@@ -244,7 +248,8 @@ impl<'a> Watch<'a> {
     }
 
     fn show_progress(&self, running: usize) {
-        let (done, all) = (self.shards.values().filter(|shard| shard.is_done).count(), self.batch.shards);
+        let done = self.shards.values().filter(|shard| shard.is_done).count();
+        let all = self.batch.shards;
         let unexpected: u64 = self.shards.values().map(|shard| shard.unexpected_runs).sum();
         let description = format!("{unexpected} not as expected; {done} of {all} shards done, {running} running");
         (self.show)(Event::Progress(self.shards.values().map(|shard| shard.runs).sum(), description));
@@ -259,7 +264,8 @@ impl<'a> Watch<'a> {
         let warnings = items(&warnings["items"]);
 
         if starting.is_some() {
-            (self.blocked_since, self.obstacle) = (None, warnings.last().map(health::explain));
+            self.blocked_since = None;
+            self.obstacle = warnings.last().map(health::explain);
             return Ok(());
         }
 

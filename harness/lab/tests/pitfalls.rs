@@ -50,7 +50,8 @@ fn grow(world: &mut World, settle_ms: u64) {
 fn check_invariants(world: &World) -> Result<(), String> {
     for node in world.running() {
         let layer = world.layer(node).expect("the node is running");
-        let (active, passive) = (layer.peers(), layer.passive_view());
+        let active = layer.peers();
+        let passive = layer.passive_view();
         ensure(active.len() <= 5 && passive.len() <= 30, || format!("{node}'s views are beyond their bounds"))?;
         ensure(!active.contains(node) && !passive.contains(&node), || format!("{node} is in its own view"))?;
         ensure(passive.iter().all(|peer| !active.contains(*peer)), || format!("{node}'s views overlap"))?;

@@ -15,7 +15,8 @@ const OBJECT_BYTES: u64 = 640;
 /// Returns an error message if a run with this number of operations exceeds a limit.
 pub(crate) fn excess(workload: &WorkloadSpec, operations: u64) -> Option<String> {
     let WorkloadSpec::Custom(custom) = workload else { return None };
-    let (mut weighted_bytes, mut weights) = (0, 0);
+    let mut weighted_bytes = 0;
+    let mut weights = 0;
     for operation in &custom.operations {
         let bytes = bytes_max(&operation.value);
         if bytes > ARGUMENT_BYTES_MAX {

@@ -59,7 +59,9 @@ pub(crate) fn aim_at_loaded_nodes(plan: &mut Plan) {
         }
         let candidates: Vec<NodeId> = loaded.difference(&changing).copied().collect();
         let chosen = candidates.choose(&mut stream(plan.seed, "fault-load", index as u64));
-        if let (Some(idle), Some(chosen)) = (targets.first(), chosen) {
+        if let Some(idle) = targets.first()
+            && let Some(chosen) = chosen
+        {
             plan.faults[index].fault.exchange(*idle, *chosen);
         }
     }

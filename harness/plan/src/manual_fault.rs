@@ -84,7 +84,9 @@ impl<'a> ManualFault<'a> {
             _ if targets.is_empty() => self.draw(members, number)?,
             _ => self.draw(&targets, number)?,
         };
-        if let (Fault::Partition { shape: PartitionShape::Clients, blocked }, []) = (&mut fault, targets.as_slice()) {
+        if let Fault::Partition { shape: PartitionShape::Clients, blocked } = &mut fault
+            && targets.is_empty()
+        {
             *blocked = cluster.cut_clients(&cluster.servers(None), &mut stream(self.plan.seed, "manual-fault", number));
         }
         if !fault.disrupts_connections()
@@ -144,8 +146,8 @@ impl<'a> ManualFault<'a> {
                 Some(target) => cluster.nodes(&target).to_vec(),
             };
             if nodes.is_empty() {
-                let (members, roles) =
-                    (Vec::from_iter(cluster.members.iter().map(NodeId::to_string)), cluster.groups());
+                let members = Vec::from_iter(cluster.members.iter().map(NodeId::to_string));
+                let roles = cluster.groups();
                 let allowed = join(members.iter().map(String::as_str).chain(roles).chain(["leader", "all"]));
                 return Err(format!(
                     "unknown target `{name}`\nallowed: {allowed}\n\
@@ -166,7 +168,8 @@ impl<'a> ManualFault<'a> {
             parameters.push(entry("nodes", Value::Integer(count.into())));
         }
 
-        let (parameters, mut reader) = (Node { place: PLACE, value: Value::Map(parameters) }, Reader::default());
+        let parameters = Node { place: PLACE, value: Value::Map(parameters) };
+        let mut reader = Reader::default();
         let kind = read_kind(self.kind.name, &parameters, Some(count), &mut reader);
         if let Some(error) = reader.mistakes.into_iter().next() {
             return Err(self.describe(error));
@@ -249,14 +252,16 @@ impl<'a> ManualFault<'a> {
 
     /// Checks that the fault affects its targets, and that the system under test supports it.
     fn check(&self, fault: &Fault, targets: &[NodeId]) -> Result<(), String> {
-        let (name, subject) = (self.kind.name, self.plan.subject.as_ref());
+        let name = self.kind.name;
+        let subject = self.plan.subject.as_ref();
         if fault.changes_ring() && !targets.is_empty() {
             return Err(format!("the campaign chooses the nodes of `{name}`\nhelp: remove the targets"));
         }
         if targets.len() > 1 && fault.pairs().is_none() && !self.has_nodes_key() {
             return Err(format!("`{name}` affects only one node\nhelp: name one node"));
         }
-        if let (Some(_), Fault::Clock { clocks }) = (subject, fault)
+        if subject.is_some()
+            && let Fault::Clock { clocks } = fault
             && clocks.iter().any(|clock| clock.drift_ppb != 0)
         {
             return Err("the clocks of a subject cannot drift\nhelp: remove `drift`".to_owned());

@@ -69,7 +69,8 @@ impl Members {
 
     /// Applies a ring change. Returns `None` if the change is impossible.
     pub(super) fn change(&mut self, planned: &PlannedFault) -> Option<()> {
-        let (at_ms, until_ms) = (planned.at_ms, planned.until_ms());
+        let at_ms = planned.at_ms;
+        let until_ms = planned.until_ms();
         match planned.fault.ring_change() {
             Some(RingChange::Join(node)) => {
                 self.spares.remove(&node).then_some(())?;
@@ -120,10 +121,13 @@ pub(super) fn assign_members(
     spares: u16,
     seed: u64,
 ) {
-    let (founders, is_subject, mut retired) = (count(&cluster.members), cluster.subject.is_some(), Vec::new());
+    let founders = count(&cluster.members);
+    let is_subject = cluster.subject.is_some();
+    let mut retired = Vec::new();
     let mut members = Members::at_start(founders, spares);
     let mut assigned: Vec<PlannedFault> = Vec::with_capacity(faults.len());
-    let (mut zones, mut between_zones) = (cluster.zones.clone(), Vec::new());
+    let mut zones = cluster.zones.clone();
+    let mut between_zones = Vec::new();
     for ((index, mut planned), &follows_zone) in (0..).zip(std::mem::take(faults)).zip(follows_zone) {
         let mut rng = stream(seed, "fault-member", index);
         members.forget_finished_changes(planned.at_ms);
@@ -398,7 +402,8 @@ pub fn topology_at(plan: &Plan, at_ms: u64) -> Topology {
         if planned.until_ms() > at_ms {
             break;
         }
-        let (gone, new) = (change.leaving_node(), change.joining_node().map(|node| (node, change.leaving_node())));
+        let gone = change.leaving_node();
+        let new = change.joining_node().map(|node| (node, change.leaving_node()));
         if let Some(member) = gone.and_then(|node| members.get_mut(&node)) {
             member.phase = Phase::Left;
         }
@@ -422,7 +427,8 @@ pub(super) fn problems(plan: &Plan) -> Vec<String> {
 
     let mut members = Members::at_start(founders, plan.spares);
     for (position, planned) in plan.faults.iter().enumerate() {
-        let (id, at_ms) = (&planned.id, planned.at_ms);
+        let id = &planned.id;
+        let at_ms = planned.at_ms;
         if planned.fault.changes_ring() {
             let leaving = planned.fault.ring_change().and_then(RingChange::leaving_node);
             // A step may replace a node that is down.

@@ -55,7 +55,8 @@ pub(crate) fn route_to_home_zones(plan: &mut Plan) {
 
     for operations in plan.operations.chunk_by_mut(|one, next| one.client == next.client) {
         let client = operations[0].client;
-        let (servers, mut rng) = (&homes[client as usize % homes.len()], stream(plan.seed, "zone", client.into()));
+        let servers = &homes[client as usize % homes.len()];
+        let mut rng = stream(plan.seed, "zone", client.into());
         let sticky =
             (client < plan.workload.load().sticky_clients).then(|| client as usize / homes.len() % servers.len());
         for operation in operations {
@@ -81,7 +82,8 @@ pub(crate) fn route_to_replicas(plan: &mut Plan) {
         let mut rng = stream(plan.seed, "routing", u64::from(operations[0].client));
         for operation in operations.iter_mut().filter(|operation| !matches!(operation.action, Action::Scan { .. })) {
             let (_, topology) = topologies.range(..=operation.at_ms).next_back().expect("time 0 has a topology");
-            let (ring, key) = (topology.natural(), Key(operation.action.key().as_bytes().to_vec()));
+            let ring = topology.natural();
+            let key = Key(operation.action.key().as_bytes().to_vec());
             let is_local = |node: &NodeId| plan.zones.index_of(*node) == plan.zones.index_of(operation.node);
             let replicas: Vec<NodeId> = ring.replicas(&key).iter().copied().filter(is_local).collect();
             let coordinator = match rng.random::<f64>() {

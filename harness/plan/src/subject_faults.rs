@@ -14,7 +14,8 @@ pub const NODE_PORT: u16 = 7100;
 /// Returns the message and the help if a fault cannot be injected on one of `nodes`. `subject` is
 /// `None` for Hearsay's own node.
 pub(crate) fn problem(fault: &Fault, nodes: &[NodeId], subject: Option<&Subject>) -> Option<(String, String)> {
-    let (name, kind) = (fault.custom_name(), fault.kind());
+    let name = fault.custom_name();
+    let kind = fault.kind();
     if fault.changes_ring() {
         return membership_problem(fault, subject?);
     }
@@ -23,7 +24,8 @@ pub(crate) fn problem(fault: &Fault, nodes: &[NodeId], subject: Option<&Subject>
         let message = format!("`{}` is not available for Maelstrom nodes, which use no real network", fault.title());
         return Some((message, "use `crash`, or a partition without `protocol`, `ports` and `reject`".to_owned()));
     }
-    if let (Fault::FilteredPartition { filter, .. }, None) = (fault, subject)
+    if let Fault::FilteredPartition { filter, .. } = fault
+        && subject.is_none()
         && !filter.blocks(Protocol::Udp, NODE_PORT)
     {
         let message = format!("the partition has no effect, because Hearsay's own node uses only UDP port {NODE_PORT}");
@@ -102,7 +104,8 @@ pub(crate) fn check_entry(item: &Node, kind: &FaultKind, nodes: u16, subject: Op
 
 /// Returns the error for an entry of `faults.kinds` that uses the name of a custom fault as its key.
 pub(crate) fn name_used_as_kind(item: &Node, subject: Option<&Subject>) -> Option<Mistake> {
-    let (Value::Map(entries), names) = (&item.value, subject?.fault_names()) else { return None };
+    let Value::Map(entries) = &item.value else { return None };
+    let names = subject?.fault_names();
     let (key, _) = entries.iter().find(|(key, _)| names.contains(&key.name.as_str()))?;
     let error = Mistake::new(key.place, format!("`{}` is a custom fault, not a kind of fault", key.name));
     Some(error.help(format!("write `custom: {{name: {}, for: 2s}}`", key.name)))

@@ -216,7 +216,8 @@ fn describe_settings(plan: &Plan) -> Vec<String> {
 
 /// Describes the sampled settings that determine the guarantees, and the sampled size limits.
 fn describe_bounds(plan: &Plan) -> String {
-    let (load, cluster) = (plan.workload.load(), &plan.cluster);
+    let load = plan.workload.load();
+    let cluster = &plan.cluster;
     format!(
         "reads at {} writes at {} hints {} sloppy {}, values of {} bytes, tombstones for {} ms, merkle depth {}, {} requests at once, \
          {} bytes of hints",
@@ -285,7 +286,8 @@ mod tests {
         let mut seen = BTreeSet::new();
         for seed in 1..=60 {
             let plan = make_swarm_plan(&campaign, seed);
-            let (nodes, replication) = (plan.cluster.members.len(), plan.cluster.replication);
+            let nodes = plan.cluster.members.len();
+            let replication = plan.cluster.replication;
             let register = plan.workload.load();
             assert!((3..=7).contains(&nodes) && (3..=5).contains(&replication) && usize::from(replication) <= nodes);
             assert!((1..=4).contains(&plan.cluster.vnodes));
@@ -302,7 +304,8 @@ mod tests {
 
     #[test]
     fn the_reconciliation_method_varies_without_changing_the_rest_of_the_plan() {
-        let (fixed, varied) = (campaign(""), campaign("swarm: {reconciliation: [merkle, rateless]}"));
+        let fixed = campaign("");
+        let varied = campaign("swarm: {reconciliation: [merkle, rateless]}");
         let mut rateless = 0;
         for seed in 1..=20 {
             let mut plan = make_swarm_plan(&varied, seed);
@@ -337,7 +340,8 @@ mod tests {
     #[test]
     fn expectations_follow_from_each_sampled_configuration() {
         let campaign = crate::campaign::load("every-shape").unwrap();
-        let (mut levels, mut expected) = (BTreeSet::new(), BTreeSet::new());
+        let mut levels = BTreeSet::new();
+        let mut expected = BTreeSet::new();
         for seed in 1..=200 {
             let plan = make_swarm_plan(&campaign, seed);
             assert_eq!(plan.validate(), [""; 0], "seed {seed}");

@@ -181,7 +181,8 @@ impl<'a> Cluster<'a> {
         for target in choices(&kind.target) {
             for callers in choices(&kind.callers) {
                 let mut choice = kind.clone();
-                (choice.target, choice.callers) = (target.clone(), callers);
+                choice.target = target.clone();
+                choice.callers = callers;
                 kinds.push(choice);
             }
         }
@@ -197,8 +198,8 @@ impl<'a> Cluster<'a> {
         }
         let mut fault = draw_among(variant, &self.members, rng);
         let mut candidates = self.candidates(kind, variant);
-        let (is_named, is_leader) =
-            (matches!(kind.target, Some(Target::Nodes(_))), kind.target == Some(Target::Leader));
+        let is_named = matches!(kind.target, Some(Target::Nodes(_)));
+        let is_leader = kind.target == Some(Target::Leader);
 
         let is_group = (is_named || is_leader) && self.takes_group(kind, variant);
         let limits_clients = variant == Variant::Partition(PartitionShape::Clients)

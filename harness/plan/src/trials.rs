@@ -87,7 +87,8 @@ fn zones_text(scenario: &Scenario) -> String {
         Vec::from_iter((0..zones.len()).map(|zone| format!("z{}{}", zone + 1, value(zone)))).join(", ")
     };
 
-    let (names, factors) = (list(&|_| String::new()), list(&|zone| format!(": {}", zones[zone])));
+    let names = list(&|_| String::new());
+    let factors = list(&|zone| format!(": {}", zones[zone]));
     let nodes = list(&|zone| format!(": [{}]", Vec::from_iter(nodes_in(zone)).join(", ")));
     let clients = match scenario.clients {
         ClientZones::One(zone) => format!(", clients: z{}", zone + 1),
@@ -119,7 +120,8 @@ fn text(scenario: &Scenario, (workload, keys): (&str, &str), clocks_off: bool) -
     let returns = scenario.returning_nodes && *replication > 1;
     let spares = u8::from(scenario.ring_changes) + u8::from(returns);
     let faults_s = faults_s + 5 * spares + 6 * u8::from(scenario.restores());
-    let (zones, faults_s) = (zones_text(scenario), faults_s + if scenario.zones.is_empty() { 0 } else { 8 });
+    let zones = zones_text(scenario);
+    let faults_s = faults_s + if scenario.zones.is_empty() { 0 } else { 8 };
 
     let primaries =
         [("read_primaries", configuration.read_primaries), ("write_primaries", configuration.write_primaries)];

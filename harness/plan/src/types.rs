@@ -233,7 +233,8 @@ impl Plan {
     }
 
     pub(crate) fn topology_of(&self, members: MemberMap) -> Topology {
-        let (cluster, zones) = (&self.cluster, self.zones.replication().unwrap_or_default());
+        let cluster = &self.cluster;
+        let zones = self.zones.replication().unwrap_or_default();
         Topology::in_zones(members, &cluster.members, cluster.vnodes, cluster.replication, zones.into())
     }
 

@@ -263,7 +263,8 @@ impl Plan {
             problems.add(format!("{id} {problem}"));
         }
 
-        let (targets, subject) = (fault.fault.processes(), self.subject.as_ref());
+        let targets = fault.fault.processes();
+        let subject = self.subject.as_ref();
         if let Some((message, help)) = crate::subject_faults::problem(&fault.fault, &targets, subject) {
             problems.add(format!("{id}: {message}; {help}"));
         }
@@ -315,7 +316,8 @@ impl Plan {
             problems.add(message);
         }
 
-        let (clients, load_ms) = (self.workload.clients(), self.phases.load_ms());
+        let clients = self.workload.clients();
+        let load_ms = self.phases.load_ms();
         let mut written: SortedMap<u64, &super::PlannedOperation> = SortedMap::new();
         let mut previous = None;
         for operation in &self.operations {
@@ -360,10 +362,14 @@ fn validate_nodes(id: &str, nodes: &[NodeId], problems: &mut Problems) {
 
 /// Returns an error message if two overlapping faults must not be active together.
 pub(crate) fn describe_conflict(earlier: &PlannedFault, later: &PlannedFault) -> Option<String> {
-    let (one, other) = (&earlier.fault, &later.fault);
+    let one = &earlier.fault;
+    let other = &later.fault;
     let shared = one.processes().into_iter().find(|node| other.processes().contains(node));
     let overlap_message = format!("{} ({}) and {} ({}) overlap", earlier.id, one.name(), later.id, other.name());
-    if let (true, Some(first), Some(second)) = (one.same_kind(other), one.pairs(), other.pairs()) {
+    if one.same_kind(other)
+        && let Some(first) = one.pairs()
+        && let Some(second) = other.pairs()
+    {
         let known: SortedSet<_> = first.pairs.iter().collect();
         let (from, to) = second.pairs.iter().find(|pair| known.contains(pair))?;
         return Some(format!("{overlap_message} and both {} {from} -> {to}: {}", first.does, first.alone));

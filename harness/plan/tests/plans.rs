@@ -37,7 +37,8 @@ fn assert_invariants(campaign: &Campaign, plan: &Plan) {
     let provokes = |fault: &PlannedFault| plan.triggered_faults().any(|(next, _)| next.at_ms == fault.until_ms());
 
     let gap_ms = schedule.between.min_ms;
-    let (from_ms, until_ms) = (plan.phases.faults_from_ms(), plan.phases.faults_until_ms());
+    let from_ms = plan.phases.faults_from_ms();
+    let until_ms = plan.phases.faults_until_ms();
     for (position, fault) in plan.faults.iter().enumerate() {
         let context = format!("{context}: {} {}", fault.id, fault.fault.name());
         assert_eq!(fault.id, format!("f{}", position + 1), "{context}");
@@ -169,7 +170,8 @@ fn quickstart_has_its_described_faults_with_every_seed() {
 #[test]
 fn equal_seeds_give_equal_plans_and_others_do_not() {
     for campaign in shipped() {
-        let (plan, other) = (make_plan(&campaign, 7), make_plan(&campaign, 8));
+        let plan = make_plan(&campaign, 7);
+        let other = make_plan(&campaign, 8);
         assert_eq!(plan, make_plan(&campaign, 7));
         if campaign.faults.is_some() {
             assert_ne!(plan.faults, other.faults);
@@ -211,7 +213,8 @@ fn faults_do_not_shift_operations_and_a_kind_does_not_change_the_others() {
     let mut without = with.clone();
     let schedule = without.faults.as_mut().expect("it has faults");
     schedule.kinds.remove(2);
-    let (one, other) = (make_plan(&with, 3), make_plan(&without, 3));
+    let one = make_plan(&with, 3);
+    let other = make_plan(&without, 3);
     assert_eq!(one.operations, other.operations);
     // The first fault of every remaining variant keeps its targets.
     let firsts = |plan: &Plan, variant: Variant| {

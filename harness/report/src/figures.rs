@@ -23,8 +23,10 @@ fn figures(verdict: &Verdict) -> Vec<(&'static str, String)> {
 
     match verdict.checker.as_str() {
         "membership" => {
-            let (detected, failures) = (count("failures_detected"), count("failures"));
-            let (recoveries, heals) = (count("recoveries"), count("heals"));
+            let detected = count("failures_detected");
+            let failures = count("failures");
+            let recoveries = count("recoveries");
+            let heals = count("heals");
             vec![
                 (
                     "time to detect a failure",

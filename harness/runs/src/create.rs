@@ -33,7 +33,8 @@ fn chown_to_sudo_user(store: Option<&Path>, latest: &Path, run: &RunDirectory) {
     let (true, Some(user), Some(group)) = (Uid::effective().is_root(), caller("SUDO_UID"), caller("SUDO_GID")) else {
         return;
     };
-    let (logs, data) = (run.logs(), run.data());
+    let logs = run.logs();
+    let data = run.data();
     let made = [store, run.path().parent(), Some(run.path()), Some(&logs), Some(&data), Some(latest)];
     for path in made.into_iter().flatten() {
         // A file system without owners cannot lock the user out, so errors are ignored.

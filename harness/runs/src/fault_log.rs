@@ -53,8 +53,14 @@ pub(crate) fn unfinished_faults(run: &RunDirectory) -> Result<Vec<FaultReport>, 
         fault.healed |= evidence.healed == Some(true);
         let description = evidence.sentences.join(" ");
         match line.step.as_str() {
-            "inject" => (fault.from, fault.bit_evidence) = (Some(line.time), description),
-            "heal" => (fault.to, fault.heal_evidence) = (Some(line.time), description),
+            "inject" => {
+                fault.from = Some(line.time);
+                fault.bit_evidence = description;
+            }
+            "heal" => {
+                fault.to = Some(line.time);
+                fault.heal_evidence = description;
+            }
             _ => {}
         }
     }

@@ -73,7 +73,8 @@ pub fn prune(
     keep: Option<usize>,
     keep_failures: bool,
 ) -> Result<Listing, RunsError> {
-    let (mut runs, mut removed) = (Vec::new(), Vec::new());
+    let mut runs = Vec::new();
+    let mut removed = Vec::new();
     for run in selected {
         let is_retained = keep.is_none_or(|limit| runs.len() < limit)
             || keep_failures && run.is_failure()

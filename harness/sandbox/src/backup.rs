@@ -79,7 +79,8 @@ fn count_differences<T: PartialEq>(one: &Path, other: &Path, of: fn(&Path) -> io
         files.iter().map(|(path, _)| Ok((relative(path), of(path)?))).collect()
     };
 
-    let (old, new) = (describe(one)?, describe(other)?);
+    let old = describe(one)?;
+    let new = describe(other)?;
     let changed = new.iter().filter(|(path, property)| old.get(*path) != Some(property)).count();
     Ok((changed + old.keys().filter(|path| !new.contains_key(*path)).count()) as u64)
 }
@@ -90,7 +91,8 @@ fn length_and_time(path: &Path) -> io::Result<(u64, SystemTime)> {
 }
 
 fn hash(path: &Path) -> io::Result<blake3::Hash> {
-    let (mut file, mut hasher) = (BufReader::new(File::open(path)?), blake3::Hasher::new());
+    let mut file = BufReader::new(File::open(path)?);
+    let mut hasher = blake3::Hasher::new();
     while let length @ 1.. = file.fill_buf()?.len() {
         hasher.update(file.buffer());
         file.consume(length);

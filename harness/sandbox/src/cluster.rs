@@ -108,7 +108,8 @@ impl Cluster {
         // Nodes may have a different working directory, so paths must be absolute.
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
-        let (data, logs) = (absolute(&directory.data())?, absolute(&directory.logs())?);
+        let data = absolute(&directory.data())?;
+        let logs = absolute(&directory.logs())?;
         let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::from_plan(plan))?;
         let skewed = plan.faults.iter().any(|planned| planned.fault.kind() == "clock");
         let clock_file = |&node: &NodeId| (node, configurations.join(format!("{node}.clock")));

@@ -35,7 +35,8 @@ pub(super) async fn drive<C: Client>(
     let mut calls = FuturesUnordered::new();
 
     loop {
-        let (now, is_stopped) = (recorder.now(), stop.borrow_and_update().is_some());
+        let now = recorder.now();
+        let is_stopped = stop.borrow_and_update().is_some();
         let wake_at = match sessions.first_free().filter(|_| !is_stopped) {
             None => None,
             Some((_, from)) if from > now => Some(from),

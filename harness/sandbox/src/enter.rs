@@ -104,7 +104,8 @@ pub enum SandboxError {
 
 impl SandboxError {
     fn setup(what: impl Into<String>, source: impl Into<io::Error>) -> SandboxError {
-        let (what, source) = (what.into(), source.into());
+        let what = what.into();
+        let source = source.into();
         let mend = match source.raw_os_error().map(Errno::from_raw) {
             Some(Errno::EPERM | Errno::EACCES) => namespace_help(),
             _ => "run `hearsay doctor` to check what this machine supports".to_string(),
@@ -291,7 +292,8 @@ fn unshare_all() -> Result<(), SandboxError> {
         | CloneFlags::CLONE_NEWNET
         | CloneFlags::CLONE_NEWIPC
         | CloneFlags::CLONE_NEWUTS;
-    let (uid, gid) = (Uid::effective(), Gid::effective());
+    let uid = Uid::effective();
+    let gid = Gid::effective();
     if uid.is_root() {
         match unshare(flags) {
             Ok(()) => return Ok(()),

@@ -85,9 +85,11 @@ impl EventWatch {
     /// Starts to watch the logs and the FUSE disks of the nodes.
     pub(crate) fn attach(self: &Arc<Self>, nodes: &Nodes) -> io::Result<()> {
         for (node, places) in nodes.all().into_iter().filter_map(|node| Some((node, nodes.places(node)?))) {
-            let (watch, mut line) = (Arc::clone(self), Vec::new());
+            let watch = Arc::clone(self);
+            let mut line = Vec::new();
             let follower = move |bytes: &[u8]| watch.on_output(node, &mut line, bytes);
-            let (log, watch) = (logs::open(&places.log)?, Arc::clone(self));
+            let log = logs::open(&places.log)?;
+            let watch = Arc::clone(self);
             log.follow("events", Some(Box::new(follower)));
             log.on_write(move |write| watch.hold_output(node, write));
             self.lock().logs.insert(node, places.log);
@@ -128,7 +130,8 @@ impl EventWatch {
         // Earlier lines must not count.
         trigger.nodes.iter().for_each(|&node| self.drain_log(node));
 
-        let (trigger, counts) = (trigger.clone(), SortedMap::new());
+        let trigger = trigger.clone();
+        let counts = SortedMap::new();
         self.lock().armed = Some(Armed {
             trigger,
             matcher,
@@ -174,7 +177,9 @@ impl EventWatch {
         let Some(&(node, _)) = armed.firing.as_ref().filter(|(node, _)| nodes.contains(node)) else { return };
 
         armed.held_output.clear();
-        if let (Some(held), Some(error)) = (armed.held.take(), error) {
+        if let Some(held) = armed.held.take()
+            && let Some(error) = error
+        {
             let _ = held.send(error);
         }
         if armed.is_claimed {
@@ -192,7 +197,8 @@ impl EventWatch {
             line.extend(piece.iter().take(LINE_BYTES_MAX - line.len()));
             if piece.ends_with(b"\n") {
                 let text = Password::redact_all(String::from_utf8_lossy(&mem::take(line)).trim_end());
-                let (visible, raw) = (Event::Log(visible_text(&text)), Event::Log(text));
+                let visible = Event::Log(visible_text(&text));
+                let raw = Event::Log(text);
 
                 // The pattern of a stored plan may contain the escape sequences.
                 let mut state = self.lock();
@@ -323,7 +329,8 @@ mod tests {
 
     #[test]
     fn a_line_fires_once_it_is_complete_unless_its_process_was_killed_first() {
-        let (watch, mut line) = (armed(Event::Log("^leader in term 2$".to_owned()), 1), Vec::new());
+        let watch = armed(Event::Log("^leader in term 2$".to_owned()), 1);
+        let mut line = Vec::new();
         watch.on_output(NODES[0], &mut line, b"leader in term 2\n");
         watch.release(&NODES, None);
         watch.on_output(NODES[0], &mut line, b"leader in term 21\nleader in te");

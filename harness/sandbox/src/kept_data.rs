@@ -19,7 +19,8 @@ const BLOCK_BYTES: u64 = 64 << 10;
 
 /// Redacts the text files in the data directory of a run whose nodes have exited.
 pub(crate) fn redact(directory: &RunDirectory, outcome: &mut RunOutcome) {
-    let (passwords, data) = (Password::all_in_use(), directory.data());
+    let passwords = Password::all_in_use();
+    let data = directory.data();
     if passwords.is_empty() || !data.exists() {
         return;
     }
@@ -53,8 +54,11 @@ fn redact_file(path: &Path, passwords: &[Password]) -> io::Result<()> {
 
 /// Returns whether the file is text and contains a password. The copy of a binary file is incomplete.
 fn copy_redacted(path: &Path, passwords: &[Password], output: &mut dyn Write) -> io::Result<bool> {
-    let (file, mut redactor, mut block) = (File::open(path)?, Redactor::new(passwords), Vec::new());
-    let (mut original, mut redacted) = (blake3::Hasher::new(), blake3::Hasher::new());
+    let file = File::open(path)?;
+    let mut redactor = Redactor::new(passwords);
+    let mut block = Vec::new();
+    let mut original = blake3::Hasher::new();
+    let mut redacted = blake3::Hasher::new();
     let mut write = |bytes: Vec<u8>| {
         redacted.update(&bytes);
         output.write_all(&bytes)

@@ -157,7 +157,9 @@ impl Machine {
         evidence: &mut Evidence,
         operation: impl FnOnce(&mut MachineTools<'_>, &mut Evidence) -> HarnessResult<T> + Send + 'static,
     ) -> HarnessResult<T> {
-        let (tools, nodes, events) = (Arc::clone(&self.tools), self.nodes.clone(), Arc::clone(&self.events));
+        let tools = Arc::clone(&self.tools);
+        let nodes = self.nodes.clone();
+        let events = Arc::clone(&self.events);
         let mut updated = evidence.clone();
         let acted = tokio::task::spawn_blocking(move || {
             let mut tools = lock(&tools);
@@ -321,7 +323,8 @@ impl Primitives for Machine {
     }
 
     async fn kill(&self, evidence: &mut Evidence, nodes: &[NodeId], moment: KillTime) -> HarnessResult<bool> {
-        let (nodes, recorder) = (nodes.to_vec(), Arc::clone(&self.recorder));
+        let nodes = nodes.to_vec();
+        let recorder = Arc::clone(&self.recorder);
         let kill = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| {
             if let (KillTime::Acknowledged, Some(recorder)) = (moment, recorder.get()) {
                 wait_for_acknowledgement(recorder);
@@ -332,7 +335,9 @@ impl Primitives for Machine {
     }
 
     async fn terminate(&self, evidence: &mut Evidence, nodes: &[NodeId]) -> HarnessResult<bool> {
-        let (nodes, within, is_own_node) = (nodes.to_vec(), self.leave_within, self.operator.is_none());
+        let nodes = nodes.to_vec();
+        let within = self.leave_within;
+        let is_own_node = self.operator.is_none();
         self.run_blocking(evidence, move |machine, evidence| machine.terminate(evidence, &nodes, within, is_own_node))
             .await
     }
@@ -494,7 +499,8 @@ impl Primitives for Machine {
     }
 
     async fn back_up_disk(&self, fault: &str, node: NodeId) -> HarnessResult<()> {
-        let (time, unused) = (self.now(), &mut Evidence::new(fault, Step::Inject));
+        let time = self.now();
+        let unused = &mut Evidence::new(fault, Step::Inject);
         let backup = self.run_blocking(unused, move |machine, _| machine.back_up_disk(node)).await?;
         lock(&self.backups).add(fault, node, time, backup);
         Ok(())

@@ -63,7 +63,9 @@ impl MachineTools<'_> {
 /// late to get the signal.
 fn wait_until_stopped(pid: u32) -> bool {
     let began = Instant::now();
-    while let (Ok(threads), true) = (process_state::threads(pid), began.elapsed() < STOP_WITHIN) {
+    while let Ok(threads) = process_state::threads(pid)
+        && began.elapsed() < STOP_WITHIN
+    {
         if threads.count > 0 && threads.stopped == threads.count {
             return true;
         }

@@ -218,7 +218,8 @@ impl Writer<'_> {
 pub(crate) fn attributes(bytes: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
-        let (length, kind) = (read_u16(rest, 0)? as usize, read_u16(rest, 2)? & TYPE_MASK);
+        let length = read_u16(rest, 0)? as usize;
+        let kind = read_u16(rest, 2)? & TYPE_MASK;
         let value = rest.get(4..length)?;
         rest = rest.get(length.next_multiple_of(4)..).unwrap_or(&[]);
         Some((kind, value))
@@ -317,7 +318,8 @@ impl Netlink {
             self.discard_stale_responses();
             self.send(&batch)?;
 
-            let (mut done, mut interrupted) = (false, false);
+            let mut done = false;
+            let mut interrupted = false;
             while !done && let Some(datagram) = self.receive()? {
                 for message in split_messages(datagram) {
                     interrupted |= message.flags & DUMP_INTERRUPTED != 0;

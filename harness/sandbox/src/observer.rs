@@ -125,7 +125,8 @@ impl Observer {
     ) -> Result<ClientResponse, String> {
         let observed = self.nodes.get(&node).expect("only members are queried");
         // Hold the lock while connecting, so that concurrent requests share one connection.
-        let (pool, connecting) = (self.endpoint.pool(), observed.connecting.lock().await);
+        let pool = self.endpoint.pool();
+        let connecting = observed.connecting.lock().await;
         let permit = self.requests.acquire().await;
         let address = follow(self.network.as_deref(), &pool, node, observed.address);
         let connection = match pool.get(node) {

@@ -46,9 +46,11 @@ pub struct Monitor {
 impl Monitor {
     /// Starts the measurements.
     pub fn start() -> Monitor {
-        let (began, measurements) = (Instant::now(), Arc::<Mutex<Measurements>>::default());
+        let began = Instant::now();
+        let measurements = Arc::<Mutex<Measurements>>::default();
         let threads = [measure_stalls, measure_starvation].map(|measure| {
-            let ((running, stop), measurements) = (mpsc::channel(), Arc::clone(&measurements));
+            let (running, stop) = mpsc::channel();
+            let measurements = Arc::clone(&measurements);
             (running, thread::spawn(move || measure(began, &measurements, &stop)))
         });
         Monitor { began: began.into(), measurements, threads: threads.into() }
@@ -78,7 +80,8 @@ impl Monitor {
             thread.join().expect("measuring does not panic");
         }
 
-        let (mut overload, final_wait) = (delays.overload?, nanoseconds(final_wait).min(delays.ended));
+        let mut overload = delays.overload?;
+        let final_wait = nanoseconds(final_wait).min(delays.ended);
         overload.final_wait_starved = delays.lost(delays.ended - final_wait..delays.ended) >= final_wait / 2;
         Some(overload)
     }
@@ -99,7 +102,8 @@ impl Monitor {
 
     /// Returns the delays so far, for a run that ended at `ended`.
     pub(crate) fn delays(&self, load_began: Option<Instant>, ended: Instant) -> Delays {
-        let (mut measurements, now) = (lock(&self.measurements), self.began.elapsed());
+        let mut measurements = lock(&self.measurements);
+        let now = self.began.elapsed();
         let mut delays = measurements.delays_until(now);
         delays.overload = measurements.overload(now);
         delays.ended = nanoseconds(ended - self.began.into_std());
@@ -131,13 +135,15 @@ impl Measurements {
         if stall >= STALL_MIN {
             self.delays.add(nanoseconds(now - stall)..nanoseconds(now), nanoseconds(stall));
         }
-        (self.awake_at, self.longest_stall) = (self.awake_at.max(now), self.longest_stall.max(stall));
+        self.awake_at = self.awake_at.max(now);
+        self.longest_stall = self.longest_stall.max(stall);
     }
 
     /// Records that a thread lost `lost` nanoseconds since the previous sample.
     fn note_sample(&mut self, now: Duration, lost: u64) {
         self.note_awake(now);
-        let (window, length) = (nanoseconds(self.sampled_at)..nanoseconds(now), now - self.sampled_at);
+        let window = nanoseconds(self.sampled_at)..nanoseconds(now);
+        let length = now - self.sampled_at;
         if lost > 0 {
             self.starved += length;
         }
@@ -145,7 +151,8 @@ impl Measurements {
         // A stall can also appear as waiting, and must not count twice.
         let lost = lost.saturating_sub(self.delays.lost(window.clone()));
         self.delays.add(window, lost);
-        (self.sampled_at, self.lost_share) = (now, lost as f64 / nanoseconds(length).max(1) as f64);
+        self.sampled_at = now;
+        self.lost_share = lost as f64 / nanoseconds(length).max(1) as f64;
     }
 
     /// Returns the delays. The caller may be the first thread to run after a stall, and starvation
@@ -160,7 +167,8 @@ impl Measurements {
 
     fn extension(&mut self, now: Duration, elapsed: Duration, limit: Duration) -> Duration {
         let window = nanoseconds(now.saturating_sub(elapsed))..nanoseconds(now);
-        let (lost, most) = (Duration::from_nanos(self.delays_until(now).lost(window)), EXTENSION_MAX.max(limit));
+        let lost = Duration::from_nanos(self.delays_until(now).lost(window));
+        let most = EXTENSION_MAX.max(limit);
         self.delays.extension_exhausted |= (limit + most..limit + lost).contains(&elapsed);
         lost.min(most)
     }
@@ -190,12 +198,15 @@ fn measure_stalls(began: Instant, measurements: &Mutex<Measurements>, stop: &Rec
 }
 
 fn measure_starvation(began: Instant, measurements: &Mutex<Measurements>, stop: &Receiver<()>) {
-    let (mut before, mut sampled_at) = (Snapshot::take(), Duration::ZERO);
+    let mut before = Snapshot::take();
+    let mut sampled_at = Duration::ZERO;
     while stop.recv_timeout(SAMPLE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-        let (after, now) = (Snapshot::take(), began.elapsed());
+        let after = Snapshot::take();
+        let now = began.elapsed();
         let lost = after.lost_since(&before, nanoseconds(now - sampled_at));
         lock(measurements).note_sample(now, lost);
-        (before, sampled_at) = (after, now);
+        before = after;
+        sampled_at = now;
     }
 }
 
@@ -216,7 +227,8 @@ mod tests {
     /// Waits for a deadline of 4 s that begins after 10 s. Returns the seconds that this took, and
     /// whether the extension was exhausted.
     fn wait(stall_ms: Range<u64>, lost_percent: u64) -> (u64, bool) {
-        let (mut measurements, limit) = (Measurements::default(), Duration::from_secs(4));
+        let mut measurements = Measurements::default();
+        let limit = Duration::from_secs(4);
         let end = (50..100_000).step_by(50).filter(|ms| !stall_ms.contains(ms)).find_map(|ms| {
             let now = Duration::from_millis(ms);
             measurements.note_awake(now);

@@ -150,7 +150,8 @@ pub(crate) fn probe() -> io::Result<()> {
 /// Returns an error if the process's memory is not writable or its vDSO has an unexpected layout.
 pub(crate) fn skew(pid: u32, offset_ns: i64) -> io::Result<()> {
     let vdso = Vdso::of(pid)?;
-    let (seconds, rest) = (offset_ns.div_euclid(SECOND_NS), offset_ns.rem_euclid(SECOND_NS));
+    let seconds = offset_ns.div_euclid(SECOND_NS);
+    let rest = offset_ns.rem_euclid(SECOND_NS);
     let mut patch: Vec<u8> = [seconds, rest, rest / 1_000].iter().flat_map(|number| number.to_le_bytes()).collect();
     FUNCTIONS.iter().for_each(|(_, code)| patch.extend_from_slice(code));
     vdso.write(vdso.free_space, &patch)?;
@@ -215,8 +216,8 @@ mod tests {
             .spawn()
             .expect("python3 is installed");
 
-        let (mut stdin, stdout) =
-            (child.stdin.take().expect("the stream is piped"), child.stdout.take().expect("the stream is piped"));
+        let mut stdin = child.stdin.take().expect("the stream is piped");
+        let stdout = child.stdout.take().expect("the stream is piped");
         let mut lines = BufReader::new(stdout).lines();
         let now = || SystemTime::now().duration_since(UNIX_EPOCH).expect("the time is after 1970").as_secs_f64();
         let mut assert_offset = |seconds: i64| {

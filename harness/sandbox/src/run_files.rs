@@ -28,7 +28,8 @@ const HELP: &str = "free some space, or choose another directory with --store";
 
 /// Closes the logs of a run, and reports those that are incomplete.
 pub(crate) fn close_logs(directory: &RunDirectory, outcome: &mut RunOutcome) {
-    let (mut shortened, mut first_error) = (Vec::new(), None);
+    let mut shortened = Vec::new();
+    let mut first_error = None;
     for (path, closed) in logs::close_all(&directory.logs()) {
         let name = format!("logs/{}", path.file_name().unwrap_or_default().display());
         match closed {

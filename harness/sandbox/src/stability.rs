@@ -37,7 +37,8 @@ pub(crate) async fn run_and_watch(plan: &Plan, environment: &dyn Environment, no
 /// message if that does not happen.
 async fn watch(plan: &Plan, environment: &dyn Environment, nodes: &Nodes) -> Option<String> {
     environment.phase("watching the restarted nodes", None);
-    let (primitives, looping) = (environment.primitives(), nodes.crash_loops());
+    let primitives = environment.primitives();
+    let looping = nodes.crash_loops();
     if let Some(first) = looping.first() {
         // A node may exit for as long as another one is slow to recover.
         let others = all_nodes(plan).into_iter().filter(|node| !looping.contains(node) && nodes.is_up(*node));

@@ -133,7 +133,8 @@ impl Disk {
 
     /// Copies the disk, including the batches that the operating system has accepted.
     pub(crate) fn back_up(&self) -> Backup {
-        let (content, in_flight) = (self.content.clone(), self.in_flight.clone());
+        let content = self.content.clone();
+        let in_flight = self.in_flight.clone();
         let mut copy = Disk { content, in_flight, pending: Vec::new(), ..*self };
         copy.crash();
         Backup(copy)
@@ -144,7 +145,9 @@ impl Disk {
         assert!(!self.has_unsynced(), "a disk is restored after its process has died");
         let changed = self.content.iter().filter(|(key, value)| old.content.get(*key) != Some(value)).count();
         let deleted = old.content.keys().filter(|key| !self.content.contains_key(*key)).count();
-        (self.content, self.bytes, self.is_damaged) = (old.content, old.bytes, old.is_damaged);
+        self.content = old.content;
+        self.bytes = old.bytes;
+        self.is_damaged = old.is_damaged;
         (changed + deleted) as u64
     }
 

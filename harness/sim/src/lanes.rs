@@ -79,7 +79,8 @@ impl Pair {
         // With thousands of nodes, this tries millions of keys, so each attempt must be cheap.
         let ranges = |node| self.ring.owned_token_ranges(node).into_iter().collect::<TokenSet>();
         let both = ranges(FIRST).intersection(&ranges(self.away));
-        let (mut key, mut keys) = (Key(format!("{prefix}000000000").into_bytes()), Vec::new());
+        let mut key = Key(format!("{prefix}000000000").into_bytes());
+        let mut keys = Vec::new();
         while keys.len() < count as usize {
             if both.contains(Token::of_key(&key)) {
                 keys.push(key.clone());
@@ -196,7 +197,8 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
 
     let begun = (world.now(), keys(&mut world, away)?);
     let mut result = Latencies::default();
-    let (mut waiting_ids, mut waiting_keys) = (Vec::new(), Vec::new());
+    let mut waiting_ids = Vec::new();
+    let mut waiting_keys = Vec::new();
     let mut to_write = pair.keys("m", PAIRS).into_iter();
     let mut next = world.now();
     while !to_write.as_slice().is_empty() || !waiting_ids.is_empty() || !waiting_keys.is_empty() {
@@ -247,7 +249,8 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
         }
     }
 
-    let (seconds, held) = ((world.now() - begun.0) as f64 / SECOND as f64, keys(&mut world, away)?);
+    let seconds = (world.now() - begun.0) as f64 / SECOND as f64;
+    let held = keys(&mut world, away)?;
     let repaired_bytes = held.saturating_sub(begun.1 + u64::from(PAIRS)) as f64 * VALUE_BYTES as f64;
     result.filled = repaired_bytes / (2.0 * BANDWIDTH as f64 * seconds);
     result.lacking = if beside_repair { (KEYS + PAIRS).saturating_sub(held as u32) } else { 0 };
@@ -270,7 +273,8 @@ mod tests {
 
     #[test]
     fn broadcasts_overtake_a_repair_that_saturates_the_link() {
-        let (idle, beside) = (latencies(3, false, 1).expect("idle"), latencies(3, true, 1).expect("beside"));
+        let idle = latencies(3, false, 1).expect("idle");
+        let beside = latencies(3, true, 1).expect("beside");
         let p99 = |list: &[f64]| Latencies::at(list, 0.99);
         assert!(beside.lacking > 0 && beside.filled > 0.1, "the repair was on all the time: {beside:?}");
         assert!(p99(&beside.metadata_ms) <= p99(&beside.data_ms), "{beside:?}");

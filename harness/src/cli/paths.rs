@@ -135,8 +135,8 @@ mod tests {
     fn plan_and_run_paths_resolve_to_each_other() {
         let place = tempfile::tempdir().expect("a temporary directory can be created");
         let plan = place.path().join("plan.yaml");
-        let (directory, file) =
-            (place.path().to_str().expect("the path is UTF-8"), plan.to_str().expect("the path is UTF-8"));
+        let directory = place.path().to_str().expect("the path is UTF-8");
+        let file = plan.to_str().expect("the path is UTF-8");
         assert_eq!(resolve_run_or_its_plan(file).as_deref(), Ok(&*plan), "a standalone plan resolves to itself");
         fs::write(place.path().join("history.jsonl"), "").expect("the file can be written");
         assert_eq!(resolve_run_or_its_plan(file).as_deref(), Ok(place.path()));

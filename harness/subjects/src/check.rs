@@ -275,7 +275,8 @@ async fn wait_for_complete_view(
     node: NodeId,
     mut read_view: impl AsyncFnMut() -> Result<Value, Trouble>,
 ) -> Result<(), Trouble> {
-    let (members, began) = (cluster.operator.places.members.initial(), Instant::now());
+    let members = cluster.operator.places.members.initial();
+    let began = Instant::now();
     let trouble = |message| Trouble { key: "client", message, log: cluster.nodes().log_tail(node) };
     loop {
         let result = read_view().await?;

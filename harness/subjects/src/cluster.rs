@@ -153,8 +153,10 @@ impl Cluster {
         let (mut disks, plain_disks) = make_disks_with(members, sandbox, disks, DiskOptions::from_plan(plan))?;
         let absolute =
             |path: &Path| std::path::absolute(path).with_context(|| format!("could not resolve the path {path:?}"));
-        let (data, logs) = (absolute(&directory.data())?, absolute(&directory.logs())?);
-        let (mut folders, mut node_places) = (BTreeMap::new(), BTreeMap::new());
+        let data = absolute(&directory.data())?;
+        let logs = absolute(&directory.logs())?;
+        let mut folders = BTreeMap::new();
+        let mut node_places = BTreeMap::new();
         for &node in members {
             let name = node.to_string();
             let disk = disks.remove(&node).map_or_else(|| DiskPlace::Plain(data.join(&name)), DiskPlace::Served);
@@ -276,10 +278,12 @@ fn start_command_factory(
     let places = Arc::clone(places);
     let disks: SortedMap<NodeId, DiskPlace> =
         node_places.iter().map(|(&node, paths)| (node, paths.disk.clone())).collect();
-    let (last_starts, scratch) = (Mutex::new(BTreeMap::new()), sandbox.scratch().to_owned());
+    let last_starts = Mutex::new(BTreeMap::new());
+    let scratch = sandbox.scratch().to_owned();
     Arc::new(move |node| {
         let versions = places.versions_of(node);
-        let (key, preparing) = ((node, versions.is_upgraded()), scratch.join(format!("preparing-{node}")));
+        let key = (node, versions.is_upgraded());
+        let preparing = scratch.join(format!("preparing-{node}"));
         let was_interrupted = fs::remove_file(&preparing).is_ok();
 
         let has_old_data = versions.has_old_data.swap(false, Ordering::Relaxed);

@@ -31,7 +31,8 @@ impl SubjectOperator {
         step: Step,
         arguments: &[String],
     ) -> Result<String, String> {
-        let (key, log) = (if step == Step::Inject { "inject" } else { "heal" }, format!("faults-{node}.log"));
+        let key = if step == Step::Inject { "inject" } else { "heal" };
+        let log = format!("faults-{node}.log");
         let cannot_run = |error: io::Error| self.redact(&format!("`{key}` could not be run: {error}."));
         let output =
             Output::append_to(&self.log.with_file_name(&log), &format!("{name}: {key}")).map_err(cannot_run)?;
@@ -63,7 +64,8 @@ impl SubjectOperator {
             .ok_or_else(|| io::Error::other(format!("it uses `{{pid}}`, but {node} is not running")))?;
         let _request = (fault.run_on != RunOn::Node).then(|| self.endpoints.network.harness_request());
         let child = if fault.run_on == RunOn::Node {
-            let (version, place) = (self.places.versions_of(node).current(), self.places.of(node));
+            let version = self.places.versions_of(node).current();
+            let place = self.places.of(node);
             // A command on the node runs in the node's image anyway.
             let arguments = place.command(&arguments[usize::from(arguments[0] == IN_IMAGE)..]);
             let mut command = node_command(&version.subject, version.image.as_ref(), &place, &arguments);

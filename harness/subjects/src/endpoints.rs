@@ -193,7 +193,8 @@ impl DriverRuntime {
     /// Starts the thread, which inherits the network namespace of the calling thread.
     fn start() -> io::Result<DriverRuntime> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (handle, (stop, stopped)) = (runtime.handle().clone(), oneshot::channel());
+        let handle = runtime.handle().clone();
+        let (stop, stopped) = oneshot::channel();
         std::thread::Builder::new().name("drivers".to_owned()).spawn(move || runtime.block_on(stopped))?;
         Ok(DriverRuntime { handle, _stop: stop })
     }

@@ -56,7 +56,8 @@ impl Inspector {
         };
 
         let mut session = self.take_session(prober, node);
-        let (mut items, mut failure) = (Vec::new(), None);
+        let mut items = Vec::new();
+        let mut failure = None;
         for key in keys {
             let request = Request::new(f, data, (*key).to_owned(), Value::Null, Level::One);
             let Ok(answer) = tokio::time::timeout(timeout, session.ask(node, &request)).await else {

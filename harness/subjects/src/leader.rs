@@ -38,7 +38,8 @@ pub(crate) async fn highest_term<F>(answers: FuturesUnordered<F>, within: Durati
 where
     F: Future<Output = Option<(u64, NodeId)>>,
 {
-    let (began, mut claims) = (Instant::now(), answers.filter_map(ready));
+    let began = Instant::now();
+    let mut claims = answers.filter_map(ready);
     let prompt: Vec<_> = claims.by_ref().take_until(sleep_until(began + within)).collect().await;
 
     let (_, leader) = match prompt.into_iter().max() {

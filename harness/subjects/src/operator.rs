@@ -215,7 +215,8 @@ impl SubjectOperator {
         arguments: &[String],
         prepare: impl FnOnce(&mut Vec<String>, &mut BTreeMap<String, String>),
     ) -> std::io::Result<Command> {
-        let (version, place) = (self.places.versions_of(node).current(), self.places.of(node));
+        let version = self.places.versions_of(node).current();
+        let place = self.places.of(node);
         let (image, arguments) = match arguments {
             [first, rest @ ..] if first == IN_IMAGE => (version.mounted_clients_image()?, rest),
             _ => (None, arguments),

@@ -114,7 +114,9 @@ impl Places {
             let current = place.fill(text);
             let former = self.generated().insert(path.clone(), current.clone()).filter(|former| *former != current);
             // A file that the node has removed stays absent.
-            if let (Some(former), Ok(actual)) = (former, std::fs::read_to_string(&path)) {
+            if let Some(former) = former
+                && let Ok(actual) = std::fs::read_to_string(&path)
+            {
                 write(&path, &update_lines(&actual, &former, &current))?;
             }
         }

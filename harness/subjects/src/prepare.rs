@@ -25,7 +25,8 @@ pub fn prepare(plan: &Plan, announce: impl Fn(&str)) -> Result<(), String> {
     let mut roles = subject.roles.iter().map(|(_, role)| role);
     let mut images: SortedMap<String, Image> = SortedMap::new();
     for original in subject.for_each_role() {
-        let (role, upgraded) = (roles.next(), original.upgraded().filter(|_| has_upgrade(plan)));
+        let role = roles.next();
+        let upgraded = original.upgraded().filter(|_| has_upgrade(plan));
         for mut version in [original.into_owned()].into_iter().chain(upgraded) {
             if let Some(reference) = version.image.as_ref().filter(|reference| !images.contains_key(*reference)) {
                 let fetched = image::fetch_for(&subject, reference, |message| announce(&redact(message)));

@@ -65,7 +65,8 @@ impl Request {
 
     /// Converts a planned action of `workload` into a request.
     pub fn of(action: Action, workload: &WorkloadSpec) -> Request {
-        let (read_level, write_level) = (workload.read_level(), workload.write_level());
+        let read_level = workload.read_level();
+        let write_level = workload.write_level();
         let data = data_type_name(workload);
         let request = |f, key, value, level| Request::new(f, data, key, value, level);
         if let WorkloadSpec::Data(spec) = workload {

@@ -81,7 +81,8 @@ impl SubjectOperator {
             return Ok(());
         }
 
-        let (mut deadline, mut passing_since) = (Instant::now() + within, SortedMap::new());
+        let mut deadline = Instant::now() + within;
+        let mut passing_since = SortedMap::new();
         while !waiting.is_empty() || !awaited.is_empty() {
             let is_met = |(node, condition): &(NodeId, StartCondition)| {
                 self.nodes.starts(*node) > 0 && (*condition == StartCondition::Started || !awaited.contains(node))
@@ -151,7 +152,8 @@ impl SubjectOperator {
     /// Checks that a node is not between two restarts, and that it passes its `health_check`.
     pub(crate) async fn is_healthy(&self, node: NodeId) -> Result<(), String> {
         self.nodes.restart_in_progress(node).map_or(Ok(()), Err)?;
-        let (version, place) = (self.places.versions_of(node).current(), self.places.of(node));
+        let version = self.places.versions_of(node).current();
+        let place = self.places.of(node);
         let Some(arguments) = version.health_check() else { return Ok(()) };
 
         let cannot_run = |error: io::Error| format!("`health_check` could not be run: {error}");

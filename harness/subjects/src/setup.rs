@@ -37,7 +37,8 @@ impl SubjectOperator {
         let within = subject.setup_within.duration();
         let deadline = Instant::now() + within;
         for (number, command) in (1..).zip(&subject.setup) {
-            let (mut attempts, mut earlier_reason) = (0, None);
+            let mut attempts = 0;
+            let mut earlier_reason = None;
             loop {
                 attempts += 1;
                 let log = hearsay_sandbox::logs::writer(&self.log);

@@ -35,7 +35,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn callers_share_only_a_check_that_began_after_their_calls() {
-        let (shared, count) = (SharedCheck::default(), Cell::new(0));
+        let shared = SharedCheck::default();
+        let count = Cell::new(0);
         let check = async || {
             count.set(count.get() + 1);
             tokio::time::sleep_until(Instant::now() + Duration::from_millis(100)).await;

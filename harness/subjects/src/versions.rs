@@ -64,7 +64,8 @@ impl Version {
         self.subject.data_mount.iter().for_each(|path| on_node.share_as_volume(data, path));
         // All nodes with this image share one root on the clients' network.
         Path::new(files).parent().into_iter().for_each(|all_files| on_clients.share(all_files, all_files));
-        (self.image, self.clients_image) = (Some(on_node), Some(on_clients));
+        self.image = Some(on_node);
+        self.clients_image = Some(on_clients);
         Ok(())
     }
 

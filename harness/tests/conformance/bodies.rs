@@ -151,7 +151,8 @@ fn request_timeouts(environment: &dyn Environment) {
 
     let observed = observe(environment, &plan);
     let load_ms = plan.phases.load_ms();
-    let (by_coordinator, by_client) = (observed.on("a", load_ms), observed.on("b", load_ms));
+    let by_coordinator = observed.on("a", load_ms);
+    let by_client = observed.on("b", load_ms);
     for (operation, wanted_ms) in [(by_coordinator[0], REQUEST_TIMEOUT_MS), (by_client[0], options.client_timeout_ms)] {
         assert_eq!(operation.kind(), EventType::Info, "{operation:?}");
         let is_late = environment.has_virtual_time() && operation.took_ms() >= wanted_ms + LATE_MS;
@@ -205,7 +206,8 @@ fn leave(environment: &dyn Environment) {
     let plan = plan(&options, vec![fault(1_200, 2_000, shutdown)], operations.collect());
     let observed = observe(environment, &plan);
     let load_ms = plan.phases.load_ms();
-    let (mut refused, mut after_rejoin) = (0, 0);
+    let mut refused = 0;
+    let mut after_rejoin = 0;
     for client in 0..CLIENTS {
         for operation in observed.on(&format!("k{client}"), load_ms) {
             let is_excused = operation.ended.error.as_deref().is_some_and(was_sent_late);

@@ -103,7 +103,9 @@ pub(crate) fn lane_order(environment: &dyn Environment) {
     let until_ms = catching_up.last().map_or(0, |sample| ms(sample));
     let meanwhile = BUSY_MS.step_by(100).filter(|at_ms| *at_ms < until_ms).count();
     assert!(meanwhile >= 8, "n3 lacks keys until {until_ms} ms only: the line was not full for long enough");
-    if let (Some(first), Some(last)) = (catching_up.first(), catching_up.last()) {
+    if let Some(first) = catching_up.first()
+        && let Some(last) = catching_up.last()
+    {
         let received = last.count("heartbeats_received") - first.count("heartbeats_received");
         let due = 2 * (ms(last) - ms(first)) / options.heartbeat_interval_ms;
         assert!(received >= due / 2, "{received} of about {due} heartbeats came while the line was full");
@@ -117,9 +119,11 @@ pub(crate) fn lane_order(environment: &dyn Environment) {
     assert!(succeeded >= needed, "{succeeded} of {HEAVY} writes came through beside bulk");
 
     if environment.has_virtual_time() {
-        let (busy, idle) = (latencies(&observed, "busy", load_ms), latencies(&observed, "idle", load_ms));
+        let busy = latencies(&observed, "busy", load_ms);
+        let idle = latencies(&observed, "idle", load_ms);
         let median = |took: &[u64]| took[took.len() / 2];
-        let (median_busy, median_idle) = (median(&busy), median(&idle));
+        let median_busy = median(&busy);
+        let median_idle = median(&idle);
         assert!(
             median_busy <= median_idle + SLACK_MS,
             "{median_busy} ms beside bulk, {median_idle} ms without: {busy:?}, {idle:?}"
@@ -150,7 +154,8 @@ pub(crate) fn datagrams(environment: &dyn Environment) {
     let plan = plan(&options, vec![fault(1_000, 5_500, links(&ALL, LOST))], operations);
     let observed = observe(environment, &plan);
 
-    let (mut sent, mut received) = (0, 0);
+    let mut sent = 0;
+    let mut received = 0;
     for node in ["n1", "n2", "n3"] {
         let inside = |sample: &&Sample| sample.node == node && (1_100_000_000..5_500_000_000).contains(&sample.time);
         let samples: Vec<&Sample> = observed.samples.iter().filter(inside).collect();

@@ -119,7 +119,8 @@ fn leaks_nothing(context: &Context, firewall: &mut dyn Firewall) {
         BTreeSet::from([pair(1, 2), pair(2, 3), pair(3, 1)]),
         (2..=20).map(|to| pair(1, to)).collect::<BTreeSet<AddressPair>>(),
     ];
-    let (from, to) = (socket(context, node(1)), socket(context, node(2)));
+    let from = socket(context, node(1));
+    let to = socket(context, node(2));
     let before = firewall.drops().expect("counters");
     firewall.apply(&sets[0]).expect("applying");
     let (changes, sent) = under_flood(&from, to.local_addr().expect("an address"), |change| {
@@ -145,7 +146,8 @@ fn leaks_nothing(context: &Context, firewall: &mut dyn Firewall) {
 /// Sends packets as fast as possible while applying changes, until there are enough of both.
 /// Returns the numbers of changes and packets.
 fn under_flood(from: &UdpSocket, to: SocketAddr, mut change: impl FnMut(usize)) -> (usize, u64) {
-    let (stop, sent) = (AtomicBool::new(false), AtomicU64::new(0));
+    let stop = AtomicBool::new(false);
+    let sent = AtomicU64::new(0);
     let changes = std::thread::scope(|scope| {
         scope.spawn(|| {
             while !stop.load(Ordering::Relaxed) {
@@ -219,7 +221,8 @@ fn refuses_too_many(kind: FirewallKind) {
 /// Sends one packet per change. All must be counted, and the count must survive unblocking.
 fn counts_every_packet(context: &Context) {
     let mut firewall = FirewallKind::Nftables.open(64).expect("opening the firewall");
-    let (from, to) = (socket(context, node(1)), socket(context, node(2)));
+    let from = socket(context, node(1));
+    let to = socket(context, node(2));
     for change in 0..50 {
         let other = 3 + change % 2;
         firewall.apply(&BTreeSet::from([pair(1, 2), pair(1, other)])).expect("changing");

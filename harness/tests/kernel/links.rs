@@ -106,8 +106,9 @@ fn barrier(context: &Context, injector: &mut Faults) -> Link {
 }
 
 fn holds_one_way(context: &Context, mut injector: Faults) {
-    let (there, back, other) =
-        (Link::of(context, node(1), node(2)), Link::of(context, node(2), node(1)), Link::of(context, node(1), node(3)));
+    let there = Link::of(context, node(1), node(2));
+    let back = Link::of(context, node(2), node(1));
+    let other = Link::of(context, node(1), node(3));
     let fault = links_fault("f1", &[(node(1), node(2))], latency(60));
     let injected = injector.inject(&fault).expect("injecting");
     assert_eq!((injected.bit, injected.healed, injected.left_out.as_ref()), (None, None, None), "{injected:?}");

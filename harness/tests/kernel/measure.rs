@@ -54,7 +54,8 @@ pub(crate) fn measure(sandbox: &Sandbox, arguments: &[String]) -> ExitCode {
             let mut step_times: Vec<_> =
                 times.iter().filter(|(name, _)| *name == step).map(|(_, time)| *time).collect();
             step_times.sort();
-            let (median, worst) = (step_times[step_times.len() / 2], step_times[step_times.len() - 1]);
+            let median = step_times[step_times.len() / 2];
+            let worst = step_times[step_times.len() - 1];
             println!("  {} {step}: median {median:?}, worst {worst:?}", firewall.name());
         }
     }

@@ -242,9 +242,10 @@ impl Reader {
             self.note(Mistake::range_length(node.place, name, ends.len()).allowed(allowed));
             return None;
         };
-        let (minimum, maximum) =
-            (self.number::<T>(minimum, name, range.clone()), self.number::<T>(maximum, name, range));
-        let (minimum, maximum) = (minimum?, maximum?);
+        let minimum = self.number::<T>(minimum, name, range.clone());
+        let maximum = self.number::<T>(maximum, name, range);
+        let minimum = minimum?;
+        let maximum = maximum?;
         if minimum > maximum {
             self.note(Mistake::range_order(node.place, name).allowed(allowed));
             return None;
@@ -296,7 +297,9 @@ impl Reader {
     pub fn duration_ms(&mut self, node: &Node, name: &str, range_ms: RangeInclusive<u64>) -> Option<u64> {
         let (Value::Text(text), None) = (&node.value, integer_value(node)) else {
             self.wrong_type(node, name, DURATIONS_ALLOWED);
-            if let (Some(number), Some(mistake)) = (integer_value(node), self.mistakes.last_mut()) {
+            if let Some(number) = integer_value(node)
+                && let Some(mistake) = self.mistakes.last_mut()
+            {
                 mistake.mend = Some(format!("add a unit: {number}s or {number}ms"));
             }
             return None;

@@ -52,7 +52,8 @@ impl Fields<'_> {
 
     /// Reads a number whose maximum is the value of another setting, if that value is known.
     pub fn number_up_to<T: TryFrom<u64>>(&self, key: &str, max: Option<u64>, reader: &mut Reader) -> Option<T> {
-        let (node, declared) = (self.value(key, reader)?, self.bounds(key));
+        let node = self.value(key, reader)?;
+        let declared = self.bounds(key);
         let bounds = *declared.start()..=max.unwrap_or(*declared.end());
         match self.element_shape(key) {
             Shape::Duration(..) => reader.duration_ms(&node, key, bounds)?.try_into().ok(),

@@ -41,7 +41,8 @@ impl Search<'_> {
 
     /// Tries candidates from smallest to largest, and returns whether one was accepted.
     fn jump_once(&mut self) -> bool {
-        let (best, witness) = (self.best().clone(), self.witness().clone());
+        let best = self.best().clone();
+        let witness = self.witness().clone();
         // A failure on real processes may depend on all concurrent load, and each trial takes as
         // long as its plan. So try short windows with full load first.
         if self.variations_max() == 1 {

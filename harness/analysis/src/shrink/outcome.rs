@@ -112,7 +112,9 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan, scenario: Option<&
         writeln!(out, "  {name:<10}  {before:>8}  {after:>8}")?;
     }
 
-    let (tried, kept, real_s) = (shrunk.tried, shrunk.kept, shrunk.real_s);
+    let tried = shrunk.tried;
+    let kept = shrunk.kept;
+    let real_s = shrunk.real_s;
     let ended = match shrunk.ended {
         Ended::Minimal => "no smaller plan was found",
         Ended::Budget => "the time budget expired, so a smaller plan may exist",
@@ -154,10 +156,13 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan, scenario: Option<&
         writeln!(out, "\nscenario: {command}")?;
     }
 
-    let (directory, replay, code) = (&shrunk.directory, &shrunk.replay, shrunk.replay_exit_code);
+    let directory = &shrunk.directory;
+    let replay = &shrunk.replay;
+    let code = shrunk.replay_exit_code;
     writeln!(out, "\nevidence: {directory}\nreplay: {replay}")?;
     let count = |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
-    let (faults, operations) = (count(shrunk.after.faults, "fault"), count(shrunk.after.operations, "operation"));
+    let faults = count(shrunk.after.faults, "fault");
+    let operations = count(shrunk.after.operations, "operation");
     let result = if shrunk.after.rows() == shrunk.before.rows() { "not shrunk: the plan keeps" } else { "shrunk to" };
     writeln!(out, "{result} {faults} and {operations} (the replay exits with code {code})")
 }

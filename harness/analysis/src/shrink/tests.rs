@@ -29,7 +29,8 @@ fn report(plan: &Plan) -> RunReport {
 
 /// The smaller plan, how the search ended, and how many plans were tried.
 fn shrunk(plan: &Plan, jobs: usize, budget: Budget) -> (Plan, Ended, u64) {
-    let (simulator, anomaly) = (Simulator::default(), stale_read());
+    let simulator = Simulator::default();
+    let anomaly = stale_read();
     let mut search = Search::begin(&simulator, &anomaly, plan, (jobs, 1), budget, &|_, _| {}).unwrap();
     search.run();
     let tried = search.tried();
@@ -109,7 +110,9 @@ fn an_expired_budget_returns_the_best_plan_so_far() {
 #[test]
 fn an_interrupted_search_returns_the_best_plan_so_far() {
     let original = stale_reads(4);
-    let (simulator, anomaly, stop) = (Simulator::default(), stale_read(), Arc::new(AtomicBool::new(false)));
+    let simulator = Simulator::default();
+    let anomaly = stale_read();
+    let stop = Arc::new(AtomicBool::new(false));
     let on_kept = |plan: &Plan, _| stop.store(plan.operations.len() < original.operations.len(), Ordering::Relaxed);
     let mut search = Search::begin(&simulator, &anomaly, &original, (1, 1), NO_LIMIT, &on_kept).unwrap();
     search.end_on(Arc::clone(&stop));

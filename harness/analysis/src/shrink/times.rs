@@ -33,9 +33,12 @@ pub(super) fn with_gaps(plan: &Plan, gaps: &[u64]) -> Plan {
         operation.at_ms = moved(operation.at_ms);
     }
     for fault in &mut plan.faults {
-        let (backup_ms, until_ms) = (fault.backup_ms().map(moved), moved(fault.until_ms()));
+        let backup_ms = fault.backup_ms().map(moved);
+        let until_ms = moved(fault.until_ms());
         fault.at_ms = moved(fault.at_ms);
-        if let (Fault::Restore { age_ms, .. }, Some(backup_ms)) = (&mut fault.fault, backup_ms) {
+        if let Fault::Restore { age_ms, .. } = &mut fault.fault
+            && let Some(backup_ms) = backup_ms
+        {
             *age_ms = fault.at_ms - backup_ms;
         }
         fault.duration_ms = until_ms - fault.at_ms;
@@ -68,7 +71,11 @@ pub(super) fn with_fitting_phases(mut plan: Plan) -> Plan {
             phases.faults_ms = until_ms - from_ms;
             phases.healed_ms = load_ms.saturating_sub(until_ms);
         }
-        _ => (phases.warmup_ms, phases.faults_ms, phases.healed_ms) = (load_ms, 0, 0),
+        _ => {
+            phases.warmup_ms = load_ms;
+            phases.faults_ms = 0;
+            phases.healed_ms = 0;
+        }
     }
     plan
 }

@@ -174,7 +174,8 @@ fn focus_of<'a>(operations: impl Iterator<Item = (&'a usize, &'a &'a Operation)>
         focus.places.insert(position);
         focus.keys.insert(operation.key.clone());
         let ended = operation.completed.unwrap_or(operation.invoked);
-        let (from_ms, until_ms) = (operation.invoked / 1_000_000, ended / 1_000_000 + 1);
+        let from_ms = operation.invoked / 1_000_000;
+        let until_ms = ended / 1_000_000 + 1;
         focus.from_ms = focus.from_ms.min(from_ms);
         focus.until_ms = focus.until_ms.max(until_ms);
         focus.spans.push((from_ms, until_ms));

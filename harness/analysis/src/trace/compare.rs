@@ -47,7 +47,8 @@ pub fn run_both(first: (&Plan, Settings), second: (&Plan, Settings)) -> ([Simula
             })
             .collect();
         let mut streams = receivers.into_iter().map(Stream::new);
-        let (one, other) = (streams.next().expect("two streams"), streams.next().expect("two streams"));
+        let one = streams.next().expect("two streams");
+        let other = streams.next().expect("two streams");
         // This drops the receivers. The simulations then finish without reporting events.
         let difference = first_difference(one, other);
         let mut simulated =

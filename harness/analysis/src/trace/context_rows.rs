@@ -67,7 +67,8 @@ pub(super) fn add_gaps(rows: &mut Vec<Row>, focus: &Focus, history: &History) {
                 count => format!(", {count} other {operations} on {}", keys.join(", ")),
             };
             let text = format!("{} later{others}", labels::length(row.time - last.time));
-            let (time, lives) = (row.time, last.lives.clone());
+            let time = row.time;
+            let lives = last.lives.clone();
             with_gaps.push(Row { time, shape: Shape::Gap, text, tone: Tone::Around, lives });
         }
         with_gaps.push(row);

@@ -36,7 +36,8 @@ pub struct EventsHeader {
 impl EventsHeader {
     /// Creates the header for a run by this build.
     pub fn new(campaign: &str, seed: u64, plan: PathBuf) -> EventsHeader {
-        let (format, commit) = (FORMAT.to_owned(), hearsay_engine::commit().to_owned());
+        let format = FORMAT.to_owned();
+        let commit = hearsay_engine::commit().to_owned();
         EventsHeader { format, campaign: campaign.to_owned(), seed, commit, plan }
     }
 }
@@ -68,7 +69,8 @@ pub fn write_events(
         serde_json::to_writer(&mut out, header)?;
         out.write_all(b"\n")?;
 
-        let (mut previous_time, mut count) = (0, 0_u64);
+        let mut previous_time = 0;
+        let mut count = 0_u64;
         let mut record = Vec::with_capacity(32);
         for event in events {
             record.clear();
@@ -136,7 +138,8 @@ impl EventFile {
             }
             node => node - 1,
         };
-        let (time_delta, sequence) = (number()?, number()?);
+        let time_delta = number()?;
+        let sequence = number()?;
         let mut digest = [0; 4];
         self.input.read_exact(&mut digest).map_err(|_| truncated())?;
         self.time = self.time.saturating_add(time_delta);

@@ -174,10 +174,15 @@ pub fn find_focus(
     let is_in_span =
         |operation: &&&Operation| !is_key_trace || (operation.invoked <= span.1 && ended(operation) >= span.0);
     let shown: BTreeSet<OpIndex> = named.iter().filter(is_in_span).map(|operation| operation.index).collect();
-    if let (Around::Key(key), true) = (around, shown.is_empty()) {
-        let (from, to) = (seconds(span.0), seconds(span.1));
+    if let Around::Key(key) = around
+        && shown.is_empty()
+    {
+        let from = seconds(span.0);
+        let to = seconds(span.1);
         let last = named.iter().map(|operation| operation.invoked).max().unwrap_or_default();
-        let (key, first, last) = (key.clone(), seconds(first), seconds(last));
+        let key = key.clone();
+        let first = seconds(first);
+        let last = seconds(last);
         return Err(FocusError::NothingThere { key, from, to, first, last });
     }
 

@@ -131,7 +131,10 @@ impl Index {
                         Say::Ack(id) | Say::Answer(id, _) => work.get(&(*to, *id)).copied().map(Owner::Operation),
                         Say::Lists(_) | Say::Wants(_) | Say::Hands(..) => Some(Owner::Sync),
                     });
-                    let (from, to, says, created_at) = (*from, *to, says.clone(), *time);
+                    let from = *from;
+                    let to = *to;
+                    let says = says.clone();
+                    let created_at = *time;
                     let message =
                         Message { from, to, says, owner, created_at, left: None, arrived: None, dropped: None };
                     index.messages.insert(*number, message);
@@ -282,7 +285,8 @@ impl<'a> RowBuilder<'a> {
     }
 
     fn row(&mut self, time: u64, shape: Shape, tone: Tone, text: impl Into<String>) {
-        let (time, lives) = (time.saturating_sub(self.start), self.lives.clone());
+        let time = time.saturating_sub(self.start);
+        let lives = self.lives.clone();
         self.rows.push(Row { time, shape, text: text.into(), tone, lives });
     }
 
@@ -457,7 +461,9 @@ impl<'a> RowBuilder<'a> {
             return;
         }
         let late = message.left.filter(|left| time - left > SLOW_NS);
-        if let (Some(left), Some(&from), Some(&to)) = (late, self.nodes.get(&message.from), self.nodes.get(&message.to))
+        if let Some(left) = late
+            && let Some(&from) = self.nodes.get(&message.from)
+            && let Some(&to) = self.nodes.get(&message.to)
         {
             let text =
                 format!("{} arrives, {} after it left", self.describe_message(message), labels::length(time - left));

@@ -45,7 +45,8 @@ impl Renderer<'_> {
         let y = match next {
             Some(next) if rows[next].time == time => self.y(next),
             Some(next) => {
-                let (before, after) = (rows[next - 1].time.min(time), rows[next].time);
+                let before = rows[next - 1].time.min(time);
+                let after = rows[next].time;
                 let share = (time - before) as f64 / (after - before).max(1) as f64;
                 self.y(next - 1) + ROW_HEIGHT * share.clamp(0.1, 0.9)
             }
@@ -73,7 +74,8 @@ impl Renderer<'_> {
                 @for (number, row) in rows.iter().enumerate() { (self.row(number, row, label_x)) }
                 (self.render_column_headers(bottom))
                 @for (at, tone) in TONES.into_iter().enumerate() {
-                    @let (x, (color, meaning)) = (MARGIN + 120.0 * at as f64, legend(tone));
+                    @let x = MARGIN + 120.0 * at as f64;
+                    @let (color, meaning) = legend(tone);
                     circle cx=(x + 4.0) cy=(bottom + 42.0) r="4" fill=(color) {}
                     text x=(x + 13.0) y=(bottom + 46.0) font-size="11" fill=(SOFT) { (meaning) }
                 }
@@ -115,7 +117,8 @@ impl Renderer<'_> {
 
     /// Renders the time, the shape and the label of one row.
     fn row(&self, number: usize, row: &Row, label_x: f64) -> Html {
-        let (y, (color, _)) = (self.y(number), legend(row.tone));
+        let y = self.y(number);
+        let (color, _) = legend(row.tone);
         let is_gap = row.shape == Shape::Gap;
         html! {
             @if !is_gap {
@@ -123,12 +126,15 @@ impl Renderer<'_> {
             }
             @match row.shape {
                 Shape::Arrow { from, to, arrives: Some(arrives) } => {
-                    @let (begin, end) = ((self.x(from), y), (self.x(to), self.y_of_time(arrives, number)));
+                    @let begin = (self.x(from), y);
+                    @let end = (self.x(to), self.y_of_time(arrives, number));
                     @let is_late = end.1 - y > 3.5 * ROW_HEIGHT;
                     (arrow(format_args!("M{} {y}", begin.0), begin, end, color, is_late.then_some("5 3")))
                 }
                 Shape::Arrow { from, to, arrives: None } => {
-                    @let (x, end, low) = (self.x(from), f64::midpoint(self.x(from), self.x(to)), y + ARROW_DROP_MIN / 2.0);
+                    @let x = self.x(from);
+                    @let end = f64::midpoint(self.x(from), self.x(to));
+                    @let low = y + ARROW_DROP_MIN / 2.0;
                     path d={ "M" (x) " " (y) "L" (end) " " (low) } stroke=(color) stroke-width="1.4" {}
                     (cross((end, low), color))
                 }

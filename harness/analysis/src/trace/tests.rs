@@ -26,7 +26,10 @@ fn version(value: &str) -> Version {
 }
 
 fn event(index: u64, time: u64, kind: EventType) -> HistoryEvent {
-    let (process, f, key, node) = (ProcessId(4), Function::Write, "k7".to_owned(), Some("n1".to_owned()));
+    let process = ProcessId(4);
+    let f = Function::Write;
+    let key = "k7".to_owned();
+    let node = Some("n1".to_owned());
     HistoryEvent { index, time, kind, process, f, key, value: Some(311), items: None, node, error: None }
 }
 
@@ -203,8 +206,9 @@ fn event_files_locate_the_first_difference() {
         let hash = record_events(&plan, settings, &path, &header).unwrap().run_hash().to_owned();
         (EventFile::open(&path).unwrap().unwrap(), hash)
     };
-    let ((mut one, hash), (mut again, _), (mut other, _)) =
-        (record("one", same), record("again", same), record("other", altered));
+    let (mut one, hash) = record("one", same);
+    let (mut again, _) = record("again", same);
+    let (mut other, _) = record("other", altered);
     assert_eq!(hash, simulate(&plan, same).run_hash(), "writing events must not change the run");
     assert_eq!(both_files(&mut one, &mut again).unwrap(), None);
     let mut one = record("one", same).0;

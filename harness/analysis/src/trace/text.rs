@@ -103,7 +103,8 @@ fn format_event(row: &Row) -> String {
 /// Draws an arrow. The arrow of a lost message ends halfway in the character `lost`.
 fn draw_arrow(line: &mut [char], from: usize, to: usize, stroke: char, lost: Option<char>) {
     let end = if lost.is_some() { (from + to) / 2 } else { to };
-    let (low, high) = (from.min(end), from.max(end));
+    let low = from.min(end);
+    let high = from.max(end);
     for cell in line.iter_mut().take(high).skip(low + 1) {
         *cell = if *cell == ' ' { stroke } else { *cell };
     }

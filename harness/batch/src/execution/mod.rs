@@ -183,7 +183,10 @@ impl Runner<'_> {
                 save(unfinished(named(tally.clone())));
                 received.tally = tally;
             }
-            Message::Tally(tally) => (received.tally, received.has_ended) = (tally, true),
+            Message::Tally(tally) => {
+                received.tally = tally;
+                received.has_ended = true;
+            }
             Message::Failed(error) => received.error = Some(error),
             Message::Inputs => {}
         });

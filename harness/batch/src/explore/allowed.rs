@@ -63,7 +63,8 @@ impl Allowed {
         }
         entries.retain(|entry| entry.variant != Variant::Partition(PartitionShape::Clients));
 
-        let (subject, schedule) = (campaign.subject.as_ref(), campaign.faults.as_ref());
+        let subject = campaign.subject.as_ref();
+        let schedule = campaign.faults.as_ref();
         Allowed {
             has_leader: nodes.len() > 1 && subject.is_some_and(Subject::can_name_leader),
             has_roles: subject.is_some_and(|subject| !subject.roles.is_empty()),
@@ -164,7 +165,8 @@ impl Allowed {
     }
 
     pub(super) fn permits(&self, episode: &Episode) -> bool {
-        let (count, targets) = (self.nodes.len(), self.targets(episode).len());
+        let count = self.nodes.len();
+        let targets = self.targets(episode).len();
         let has_route = match &episode.route {
             Route::Steady | Route::Restart | Route::After(_) => true,
             Route::RestartAll => count > 1 && self.down_max() == count,

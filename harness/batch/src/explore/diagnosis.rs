@@ -67,7 +67,8 @@ impl Diagnosis {
     /// Adopts the outcome of another occurrence, if that is worse.
     pub(super) fn include(&mut self, other: &Failure) {
         if other.outcome > self.failure.outcome {
-            (self.failure.outcome, self.failure.details) = (other.outcome, other.details.clone());
+            self.failure.outcome = other.outcome;
+            self.failure.details = other.details.clone();
         }
     }
 
@@ -123,7 +124,8 @@ impl Shrinker<'_> {
     fn isolate(&mut self, suspects: &[Episode]) -> Option<bool> {
         for suspect in suspects {
             if self.accept(suspect.repeated(REPETITIONS), 1)? {
-                (self.diagnosis.culprit, self.diagnosis.cause) = (Some(suspect.clone()), Some(suspect.clone()));
+                self.diagnosis.culprit = Some(suspect.clone());
+                self.diagnosis.cause = Some(suspect.clone());
                 return Some(true);
             }
         }
@@ -164,7 +166,8 @@ impl Shrinker<'_> {
         }
 
         if cause.aim.is_none() && self.accept(Vec::new(), 1)? {
-            (self.diagnosis.culprit, self.diagnosis.cause) = (None, None);
+            self.diagnosis.culprit = None;
+            self.diagnosis.cause = None;
             return Some(());
         }
         let single = self.diagnosis.failure.suspects.first().cloned().unwrap_or(cause);
@@ -183,7 +186,8 @@ impl Shrinker<'_> {
         let known = self.diagnosis.failure.clone();
         let details = if worst.outcome < known.outcome { known.details } else { worst.details.clone() };
         self.diagnosis.failure = Failure { symptom: known.symptom, outcome: known.outcome, details, ..worst };
-        (self.diagnosis.episodes, self.diagnosis.replays) = (episodes, Retries { times, found: times });
+        self.diagnosis.episodes = episodes;
+        self.diagnosis.replays = Retries { times, found: times };
         Some(true)
     }
 

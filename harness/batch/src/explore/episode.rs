@@ -158,7 +158,8 @@ pub(super) struct Episode {
 
 impl Episode {
     pub(super) fn survey(route: Route, seed: u64) -> Episode {
-        let (exposure, nodes) = (Exposure::None, BTreeSet::new());
+        let exposure = Exposure::None;
+        let nodes = BTreeSet::new();
         Episode { route, on_peer: false, action: None, aim: None, exposure, is_long: false, nodes, seed }
     }
 

@@ -48,7 +48,8 @@ pub(super) fn played(script: &Script, report: &RunReport, facts: &Facts) -> Vec<
 
     let mut all = Vec::new();
     for scene in script.scenes.iter().rev() {
-        let (faults, main) = (scene.faults.clone().map(of), of(scene.main));
+        let faults = scene.faults.clone().map(of);
+        let main = of(scene.main);
         let from_ms = faults.clone().filter_map(|fault| fault?.from).min().map(|from| from / NS_PER_MS);
         let is_unfired = main.is_some_and(|main| facts.unfired_triggers.contains(&main.id));
         let Some(from_ms) = from_ms.or(is_unfired.then_some(until_ms)) else { continue };
@@ -142,7 +143,8 @@ pub(super) fn failures(script: &Script, report: &RunReport, facts: &Facts, playe
     if let Some(exit) = facts.main_exit().filter(|_| !is_judged) {
         let is_blamed = report.problems.iter().any(|problem| problem.kind == ProblemKind::NodeDied);
         let outcome = if is_blamed { Outcome::Violation } else { Outcome::Unknown };
-        let (effect, details) = (describe_exit(script, report, facts, exit), details_of_exit(report, exit));
+        let effect = describe_exit(script, report, facts, exit);
+        let details = details_of_exit(report, exit);
         all.push(failure(Symptom::Exit(exit.cause_words()), outcome, effect, details, &[]));
     }
 
@@ -151,7 +153,8 @@ pub(super) fn failures(script: &Script, report: &RunReport, facts: &Facts, playe
     if let Some(judged) = violated.rev().max_by_key(|judged| judged.outcome) {
         let verdict = &judged.verdict;
         let kind = verdict.kinds.first().map_or(String::new(), |found| format!(" ({})", found.kind));
-        let (effect, details) = (format!("{} is violated{kind}", verdict.checker), verdict.explanation.join("\n"));
+        let effect = format!("{} is violated{kind}", verdict.checker);
+        let details = verdict.explanation.join("\n");
         let times_ms = times_of_violation(script, report, verdict);
         all.push(failure(Symptom::Violation(verdict.checker.clone()), judged.outcome, effect, details, &times_ms));
     }
@@ -215,7 +218,8 @@ fn times_of_violation(script: &Script, report: &RunReport, verdict: &Verdict) ->
     }
     let kind = verdict.kinds.first().map(|found| found.kind.clone()).unwrap_or_default();
     let anomaly = Anomaly::Violation { checker: verdict.checker.clone(), kind };
-    let (case, ended) = (load_case(Path::new(&report.directory)).ok(), report.phases.last().map_or(0, |it| it.to));
+    let case = load_case(Path::new(&report.directory)).ok();
+    let ended = report.phases.last().map_or(0, |it| it.to);
 
     let records = Records::load(&RunDirectory::open(Path::new(&report.directory))).unwrap_or_default();
     let witness = witness_with_records(&script.plan, case.as_ref(), &records, ended, &[], &anomaly).unwrap_or_default();

@@ -124,7 +124,8 @@ impl Sites {
             let approach = site.approach(route, on_peer);
             approach.sightings += 1;
             let (events, bursts) = seen.counts.values().max().unwrap_or(&(1, 1));
-            (approach.events, approach.bursts) = (approach.events + events, approach.bursts + bursts);
+            approach.events += events;
+            approach.bursts += bursts;
             approach.delay_ms = approach.delay_ms.max(seen.delay_ms);
         }
     }

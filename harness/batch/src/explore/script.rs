@@ -86,14 +86,16 @@ impl Script {
 
         // At an extreme rate, the workload ends before the upper limit of the fault phase.
         let mut phases = campaign.phases;
-        (phases.warmup_ms, phases.faults_ms) = (warmup_ms, faults_ms.min(PHASE_MAX_MS));
+        phases.warmup_ms = warmup_ms;
+        phases.faults_ms = faults_ms.min(PHASE_MAX_MS);
         let load_max_ms = OPERATIONS_MAX * 1_000 / u64::from(campaign.workload.load().rate_per_s.max(1));
         if phases.load_ms() <= load_max_ms {
             campaign.phases = phases;
         }
 
         let mut plan = make_plan(&campaign, seed);
-        (plan.phases, plan.record_events) = (phases, true);
+        plan.phases = phases;
+        plan.record_events = true;
         plan.operations.retain(|operation| operation.at_ms < phases.load_ms());
         writer.faults.into_iter().for_each(|draft| draft.add_to(&mut plan));
         if plan.workload.command().is_some() {
@@ -148,7 +150,8 @@ struct Writer<'a> {
 
 impl Writer<'_> {
     fn scene(&mut self, episode: &Episode) -> Scene {
-        let (first, mut rng) = (self.faults.len(), stream(episode.seed, "episode", 0));
+        let first = self.faults.len();
+        let mut rng = stream(episode.seed, "episode", 0);
         let cast = self.cast(episode, &mut rng);
         let outage = episode.action.filter(|_| episode.exposure == Exposure::Failover);
         let outage = outage.and_then(|action| self.allowed.outage(action));
@@ -173,7 +176,8 @@ impl Writer<'_> {
     }
 
     fn cast(&self, episode: &Episode, rng: &mut impl Rng) -> Cast {
-        let (eligible, mut others) = (self.allowed.targets(episode), self.allowed.nodes.clone());
+        let eligible = self.allowed.targets(episode);
+        let mut others = self.allowed.nodes.clone();
         others.shuffle(rng);
         others.sort_by_key(|node| !eligible.contains(node));
 

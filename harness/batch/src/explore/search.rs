@@ -95,7 +95,8 @@ impl Options {
         }
         name.extend(shard.map(|shard| format!("-{}-of-{}", shard.number, shard.of)));
 
-        let (shard, state) = (shard.unwrap_or(Shard::WHOLE), store.join(name + ".json"));
+        let shard = shard.unwrap_or(Shard::WHOLE);
+        let state = store.join(name + ".json");
         Options {
             seed: 0,
             time,
@@ -183,7 +184,9 @@ impl Search {
         };
         allowed.unavailable = allowed.actions().into_iter().filter(lacks_device).collect();
 
-        let (rechecks, findings, counts) = (state.failures.clone().into(), Findings::default(), Counts::default());
+        let rechecks = state.failures.clone().into();
+        let findings = Findings::default();
+        let counts = Counts::default();
         Ok(Search {
             campaign,
             options,
@@ -345,7 +348,8 @@ impl Search {
             match ran.failures.iter().position(is_same) {
                 Some(same) if saved.cause.is_some() => {
                     let SavedFinding { episodes, culprit, cause, rechecks, .. } = saved;
-                    let (failure, replays) = (ran.failures.remove(same), Retries { times: rechecks.into(), found: 1 });
+                    let failure = ran.failures.remove(same);
+                    let replays = Retries { times: rechecks.into(), found: 1 };
                     let diagnosis = Diagnosis { failure, episodes, culprit, cause, replays };
                     self.findings.add_diagnosed(diagnosis, &mut self.state.sites);
                 }

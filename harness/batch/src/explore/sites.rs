@@ -110,7 +110,9 @@ impl Sites {
     }
 
     pub(super) fn record_failure(&mut self, episode: &Episode) {
-        if let (Some(index), Some(action)) = (self.index_of(episode), episode.action) {
+        if let Some(index) = self.index_of(episode)
+            && let Some(action) = episode.action
+        {
             self.all[index].failed.insert(action);
             self.all[index].tries.entry(action).or_insert(1);
         }

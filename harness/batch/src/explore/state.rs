@@ -73,7 +73,8 @@ impl State {
     /// Reads the state of earlier searches, if there is any, and prepares it for a new search.
     pub(super) fn open(path: &Path, campaign: &str) -> Result<State, BatchError> {
         if !path.exists() {
-            let (format, campaign) = (FORMAT.to_owned(), campaign.to_owned());
+            let format = FORMAT.to_owned();
+            let campaign = campaign.to_owned();
             return Ok(State {
                 format,
                 version: VERSION,

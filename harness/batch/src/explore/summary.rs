@@ -116,7 +116,8 @@ impl Search {
     /// Summarizes the search so far.
     pub(super) fn summary(&self, elapsed: Duration) -> Summary {
         let mut tally = CampaignTally::new(&self.campaign.name, &self.options.command);
-        (tally.by_outcome, tally.real_s) = (self.counts.runs.clone(), elapsed.as_secs_f64());
+        tally.by_outcome = self.counts.runs.clone();
+        tally.real_s = elapsed.as_secs_f64();
         tally.finished = tally.runs();
         tally.problems.entry(RUNS.to_owned()).or_default().runs = tally.finished;
         for (model, runs) in self.counts.models.iter().filter_map(|(model, runs)| Some((model, (*runs)?))) {
@@ -124,7 +125,8 @@ impl Search {
         }
 
         let (accidents, findings): (Vec<_>, Vec<_>) = self.findings.all().into_iter().partition(Finding::is_accident);
-        let (table, notes) = (self.table(&findings), self.notes(&accidents));
+        let table = self.table(&findings);
+        let notes = self.notes(&accidents);
         let findings: Vec<_> = findings.iter().map(|finding| self.report(finding, &mut tally)).collect();
         tally.outcome = findings.iter().map(|finding| finding.outcome).max().unwrap_or(Outcome::AsExpected);
 
@@ -202,15 +204,18 @@ impl Search {
 
     /// Describes a finding, and adds it to the tally.
     fn report(&self, finding: &Finding, tally: &mut CampaignTally) -> ReportedFinding {
-        let (failure, replays) = (finding.diagnosis.failure.clone(), finding.diagnosis.replays);
+        let failure = finding.diagnosis.failure.clone();
+        let replays = finding.diagnosis.replays;
         let (checks, name) = match &failure.symptom {
             Symptom::Violation(model) => (&mut tally.checkers, model.as_str()),
             Symptom::Exit(_) => (&mut tally.problems, problem_name(ProblemKind::NodeDied)),
             Symptom::NoRecovery => (&mut tally.problems, problem_name(ProblemKind::HealNotProven)),
             Symptom::Undecided => (&mut tally.problems, "no verdict"),
         };
-        let (outcome, runs, sentence, details) =
-            (failure.outcome, finding.seeds.len() as u64, finding.diagnosis.sentence(), failure.details);
+        let outcome = failure.outcome;
+        let runs = finding.seeds.len() as u64;
+        let sentence = finding.diagnosis.sentence();
+        let details = failure.details;
 
         // Short reports show the first line of a violation, and the last line of any other finding.
         let said = if outcome == Outcome::Violation {
@@ -218,7 +223,9 @@ impl Search {
         } else {
             format!("{details}\n{sentence}")
         };
-        let (directory, replay, seed) = (failure.run.directory, failure.run.replay, failure.run.seed);
+        let directory = failure.run.directory;
+        let replay = failure.run.replay;
+        let seed = failure.run.seed;
         let example = Example {
             faults: failure.run.faults,
             seed: Some(seed),
@@ -229,7 +236,8 @@ impl Search {
         let retries = Some(replays).filter(|replays| replays.times > 0);
 
         let check = checks.entry(name.to_owned()).or_default();
-        (check.outcome, check.runs) = (check.outcome.max(outcome), tally.finished);
+        check.outcome = check.outcome.max(outcome);
+        check.runs = tally.finished;
         check.findings.insert(
             finding.key(),
             batch::Finding {
@@ -242,7 +250,8 @@ impl Search {
             },
         );
 
-        let (check, kind) = (name.to_owned(), finding.key());
+        let check = name.to_owned();
+        let kind = finding.key();
         ReportedFinding { outcome, sentence, details, check, kind, runs, replays, directory, replay, known_since: None }
     }
 
@@ -251,7 +260,8 @@ impl Search {
         let undiagnosed = findings.iter().map(|finding| &finding.diagnosis).filter(|it| it.culprit.is_none());
         undiagnosed.filter_map(|it| it.failure.suspects.first()).for_each(|suspect| sites.record_failure(suspect));
 
-        let (chooser, actions) = (self.chooser(), self.allowed.actions());
+        let chooser = self.chooser();
+        let actions = self.allowed.actions();
         let status = |site: &Site, action: Action| match site.tries(action) {
             _ if site.failed.contains(&action) => PairStatus::Failed,
             _ if !chooser.applies(site, action) => PairStatus::NotApplicable,

@@ -328,7 +328,8 @@ fn a_search_passes_only_if_it_tried_a_site_and_has_no_finding() {
 /// Runs a search in which only the recheck with the number `failing` fails. Returns its outcome and
 /// its number of rechecks.
 fn recheck(store: &Path, failing: u32) -> (Outcome, u32) {
-    let (mut search, mut rechecks) = (open(store, None).unwrap(), 0);
+    let mut search = open(store, None).unwrap();
+    let mut rechecks = 0;
     search.counts.tries = 1;
     for _ in 0..20 {
         let trial = search.next_trial(1);

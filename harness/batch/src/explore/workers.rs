@@ -64,7 +64,8 @@ impl<'a> Explorer<'a> {
         outputs: &'a mut Outputs,
         show: &'a (dyn Fn(Progress<'_>) + Sync),
     ) -> Summary {
-        let (options, began) = (search.options.clone(), Instant::now());
+        let options = search.options.clone();
+        let began = Instant::now();
         let workers = Workers::new(options.jobs).throttled(options.is_throttled);
         let shared = Mutex::new((search, outputs));
         let explorer = Explorer { shared, options, executor, show, began, workers, running: AtomicUsize::new(0) };
@@ -128,7 +129,8 @@ impl<'a> Explorer<'a> {
     }
 
     fn diagnose(&self, failure: Failure) {
-        let (original, steady) = (failure.clone(), self.lock().0.state.sites.steady_events());
+        let original = failure.clone();
+        let steady = self.lock().0.state.sites.steady_events();
         let diagnosis = Diagnosis::of(failure, &steady, &mut |episodes| self.replay(&original, episodes));
 
         self.update(|search| {
@@ -207,7 +209,8 @@ impl<'a> Explorer<'a> {
     /// Changes the search, saves it, and shows the lines that `change` returns.
     fn update(&self, change: impl FnOnce(&mut Search) -> Vec<String>) {
         let (search, outputs) = &mut *self.lock();
-        let (announcements, elapsed) = (change(search), self.began.elapsed());
+        let announcements = change(search);
+        let elapsed = self.began.elapsed();
 
         // The files stay behind if this process is killed, so they must not show a pass.
         let mut summary = search.summary(elapsed);

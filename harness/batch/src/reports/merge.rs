@@ -107,7 +107,8 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut BatchTally) {
         }
 
         for (at, (path, results)) in files.iter().enumerate() {
-            let (shard, path) = (results.shard, path.display());
+            let shard = results.shard;
+            let path = path.display();
             if !is_unsharded && shard.of != of {
                 let message = format!("the results of {name} should come from {of} shards");
                 night.problems.insert(format!("{path} belongs to shard {shard}"), message);
@@ -221,7 +222,8 @@ mod tests {
         const SUBJECT: &str = "subject: s\nstart: [server, fast, s3cret]\nclient: {name: redis, password: s3cret}\n";
         let shard = |number, old, new| {
             let directory = tempfile::tempdir().unwrap();
-            let (file, text) = (directory.path().join("a.yaml"), CAMPAIGN.replace(old, new));
+            let file = directory.path().join("a.yaml");
+            let text = CAMPAIGN.replace(old, new);
             std::fs::write(&file, &text).unwrap();
             std::fs::write(directory.path().join("s.yaml"), SUBJECT.replace(old, new)).unwrap();
             let campaign = hearsay_plan::campaign::load(file.to_str().unwrap()).unwrap();

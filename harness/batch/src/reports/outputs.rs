@@ -200,7 +200,8 @@ pub(crate) fn try_to_write(path: &Path) -> io::Result<()> {
 
 /// Returns the path of `to` relative to the file `from`, or `None` if either does not exist.
 fn relative_path(from: &Path, to: &Path) -> Option<String> {
-    let (from, to) = (from.canonicalize().ok()?, to.canonicalize().ok()?);
+    let from = from.canonicalize().ok()?;
+    let to = to.canonicalize().ok()?;
     let mut above = from.ancestors().skip(1).enumerate();
     above.find_map(|(up, directory)| Some("../".repeat(up) + to.strip_prefix(directory).ok()?.to_str()?))
 }
@@ -286,7 +287,8 @@ mod tests {
     #[test]
     fn writing_preserves_a_symbolic_link() {
         let place = tempfile::tempdir().expect("a temporary directory can be created");
-        let (file, link) = (place.path().join("file"), place.path().join("link"));
+        let file = place.path().join("file");
+        let link = place.path().join("link");
         fs::write(&file, "").expect("the file can be written");
         std::os::unix::fs::symlink(&file, &link).expect("the link can be created");
         write_file(&link, b"<x/>").expect("the file can be written");

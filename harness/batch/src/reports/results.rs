@@ -56,8 +56,11 @@ pub(super) struct Results {
 impl Results {
     /// Creates results without a seed description or campaign hashes.
     pub(super) fn of(shard: Shard, night: BatchTally) -> Results {
-        let (format, commit) = (FORMAT.to_owned(), hearsay_engine::commit().to_owned());
-        let (campaigns, fingerprints, matrix) = (BTreeMap::new(), BTreeMap::new(), Matrix::default());
+        let format = FORMAT.to_owned();
+        let commit = hearsay_engine::commit().to_owned();
+        let campaigns = BTreeMap::new();
+        let fingerprints = BTreeMap::new();
+        let matrix = Matrix::default();
         Results { format, version: VERSION, commit, shard, seeds: None, campaigns, fingerprints, night, matrix }
     }
 

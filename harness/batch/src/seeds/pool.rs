@@ -183,7 +183,8 @@ impl Schedule {
         // The rest of this round and all of the next give every series a turn.
         for _ in 0..2 * all.len() {
             if self.next == all.len() {
-                (self.round, self.next) = (self.round + 1, 0);
+                self.round += 1;
+                self.next = 0;
             }
             let index = self.next;
             self.next += 1;

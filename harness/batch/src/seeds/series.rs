@@ -207,7 +207,9 @@ impl Series {
         replays: &[JobResult],
     ) -> Option<(Outcome, String)> {
         self.elapsed += elapsed;
-        let (outcome, directory, why) = (Outcome::HarnessFailed, String::new(), String::new());
+        let outcome = Outcome::HarnessFailed;
+        let directory = String::new();
+        let why = String::new();
         let mut run = RunSummary { seed, outcome, directory, why, again: None, overloaded: false };
         let mut matches_stop_on = false;
         match result {
@@ -221,8 +223,10 @@ impl Series {
                 self.summary.coverage.record(&report.coverage);
                 matches_stop_on =
                     record_findings(&mut self.summary.findings, &report, self.seed_loop.stop_on.as_deref());
-                (run.outcome, run.overloaded) = (report.outcome, report.overloaded);
-                (run.directory, run.why) = (report.directory.clone(), failure_reason(&report));
+                run.outcome = report.outcome;
+                run.overloaded = report.overloaded;
+                run.directory = report.directory.clone();
+                run.why = failure_reason(&report);
                 run.again = self.record_replays(&report, replays);
                 self.last_report = Some(report);
             }
@@ -231,7 +235,8 @@ impl Series {
         if let Some(Retries { times, found }) = run.again {
             run.why.push_str(&format!("\n    reproduced in {found} of {times} replays"));
         }
-        let (outcome, overloaded) = (run.outcome, if run.overloaded { " (overloaded)" } else { "" });
+        let outcome = run.outcome;
+        let overloaded = if run.overloaded { " (overloaded)" } else { "" };
         let description = format!("seed {seed}: {}{overloaded}  {}{}\n", outcome.words(), run.directory, run.why);
 
         self.summary.add(run);
@@ -242,7 +247,8 @@ impl Series {
 
     /// Counts how many replays of a failed run had one of its findings.
     fn record_replays(&mut self, first: &RunReport, replays: &[JobResult]) -> Option<Retries> {
-        let (findings, mut found) = (names(first), 0);
+        let findings = names(first);
+        let mut found = 0;
         for replay in replays {
             if let JobResult::Reported(replay, _) = replay {
                 self.recorder.record_retry(first, replay);
@@ -314,7 +320,8 @@ fn text(summary: &Summary, requested_runs: u64, command: &str, unavailable: &str
         summary.runs.iter().find(|run| run.outcome == summary.outcome && run.outcome != Outcome::AsExpected);
     let replay_hint = replay_hint
         .map_or(String::new(), |run| format!("evidence: {}\nreplay: {command} {}\n", run.directory, run.seed));
-    let (words, code) = (summary.outcome.words(), summary.exit_code);
+    let words = summary.outcome.words();
+    let code = summary.exit_code;
     let separator = if counts.is_empty() { "" } else { ": " };
     writeln!(text, "\n{}{separator}{}", counted(summary.finished, "run"), counts.join(", "))
         .expect("writing to a String cannot fail");

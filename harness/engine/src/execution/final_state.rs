@@ -138,7 +138,9 @@ impl Execution<'_> {
             let Some(Some((state, explanation))) = unless_ended(self.environment, relapse).await else { break };
 
             self.environment.keep_final_state(&state)?;
-            (outcome.final_state, outcome.pending, has_relapsed) = (Some(state), explanation, true);
+            outcome.final_state = Some(state);
+            outcome.pending = explanation;
+            has_relapsed = true;
             // The end of the last phase decides whether tombstones may be missing from the final state.
             outcome.phases.last_mut().expect("the final reads are a phase").to = self.now();
             self.environment.keep_observed(&outcome.observed(self.now()))?;

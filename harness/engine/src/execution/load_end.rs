@@ -84,7 +84,8 @@ impl Execution<'_> {
         let healed = self.plan.phases.healed_ms * NS_PER_MS;
         let slack = SLACK_MAX.min(healed / 2);
         loop {
-            let (now, planned) = (self.now(), self.planned_load_end());
+            let now = self.now();
+            let planned = self.planned_load_end();
             let end = match self.stage.get() {
                 Stage::Recovered(at) if self.plan.is_paced() => planned.min(at + healed),
                 Stage::Recovered(at) if healed > 0 && at + healed > planned + slack => self.supply(at + healed),

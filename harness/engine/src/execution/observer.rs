@@ -196,7 +196,8 @@ impl<'a> Observer<'a> {
     /// answer delays no other.
     async fn keep_polling(&self, node: NodeId) -> HarnessResult<Infallible> {
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms());
-        let (mut previous, mut cursor) = (0, 0);
+        let mut previous = 0;
+        let mut cursor = 0;
         // The least of these times per key counts, so that one fault or stall does not make the node slow.
         let mut latest_times = [0; 3];
         loop {

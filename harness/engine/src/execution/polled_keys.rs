@@ -117,7 +117,8 @@ mod tests {
         let plan = make_plan(&campaign::parse("c.yaml", text).unwrap(), 1);
         let mut keys = PolledKeys::default();
         keys.add(&plan.operations);
-        let (now, mut cursor) = (60_000 * NS_PER_MS, 0);
+        let now = 60_000 * NS_PER_MS;
+        let mut cursor = 0;
         assert_eq!(keys.some(0, 0, &mut cursor), None);
 
         let polls: Vec<_> = (0..20).map(|_| keys.some(now, now, &mut cursor).unwrap()).collect();

@@ -82,7 +82,8 @@ fn exit(message: &str) -> Exit {
     let parts = EXITED.iter().filter_map(|words| message.split_once(words)).min_by_key(|(start, _)| start.len());
     let (start, rest) = parts.unwrap_or(("", message));
     let node = start.rsplit(' ').next().and_then(|name| name.strip_prefix('n')?.parse().ok()).map(NodeId);
-    let (log, message) = (rest.split_once('\n').map_or("", |(_, log)| log), message.to_owned());
+    let log = rest.split_once('\n').map_or("", |(_, log)| log);
+    let message = message.to_owned();
 
     let exit = match (rest.strip_prefix(": "), rest.split_once('(')) {
         (None, Some((_, status))) => Exit::of_process(NodeId(0), status, &CrashLog::new(log), log, message),

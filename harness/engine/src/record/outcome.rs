@@ -130,7 +130,9 @@ impl RunOutcome {
     /// `now`, in nanoseconds since the start of the run.
     pub fn observed(&self, now: u64) -> Observed {
         let windows = self.faults.iter().filter_map(|fault| {
-            let (id, name, from) = (fault.id.clone(), fault.name.clone(), fault.from?);
+            let id = fault.id.clone();
+            let name = fault.name.clone();
+            let from = fault.from?;
             // The remaining nodes must recover from a fault that is never healed as soon as it is injected.
             Some(FaultWindow { id, name, from, to: fault.to.unwrap_or(if fault.healed { from } else { now }) })
         });

@@ -29,13 +29,15 @@ pub fn list<'a>(nodes: impl Iterator<Item = &'a NodeId>) -> String {
 ///
 /// A tombstone looks older than it is if a slow clock stamped it, or if a fast clock examines it.
 pub fn tombstones_collected(plan: &Plan, at: u64) -> bool {
-    let (mut behind, mut ahead) = (0, 0);
+    let mut behind = 0;
+    let mut ahead = 0;
     for planned in &plan.faults {
         let Fault::Clock { clocks } = &planned.fault else { continue };
         for clock in clocks {
-            let (offset, drift) =
-                (i128::from(clock.offset_ns), i128::from(clock.drift_ppb) * i128::from(at) / 1_000_000_000);
-            (behind, ahead) = (behind.min(offset + drift.min(0)), ahead.max(offset + drift.max(0)));
+            let offset = i128::from(clock.offset_ns);
+            let drift = i128::from(clock.drift_ppb) * i128::from(at) / 1_000_000_000;
+            behind = behind.min(offset + drift.min(0));
+            ahead = ahead.max(offset + drift.max(0));
         }
     }
     i128::from(plan.cluster.tombstone_grace_ms) * 1_000_000 <= i128::from(at) + ahead - behind

@@ -92,7 +92,8 @@ impl Kind for BitRot {
             return context.start_again(evidence, &[self.node]).await;
         }
 
-        let (primitives, node) = (context.primitives, self.node);
+        let primitives = context.primitives;
+        let node = self.node;
         // A node rejects its store by exiting, so allow the process to exit.
         primitives.may_end(node, true)?;
         context.start_again(evidence, &[node]).await?;

@@ -88,14 +88,16 @@ impl Kind for Clock {
             Some(node) => read_range(node, "drift", &DRIFT, reader),
             None => Some((0, 0)),
         };
-        if let (Some(node), Some((min, max))) = (offset, offset_ns)
+        if let Some(node) = offset
+            && let Some((min, max)) = offset_ns
             && min.abs().max(max.abs()) < CLOCK_SKEW_MIN_NS
         {
             let error = Mistake::new(node.place, "`offset` is too small to be measured".to_owned());
             reader.note(error.allowed("at least 10ms, ahead or behind"));
             return None;
         }
-        let (offset_ns, drift_ppb) = (offset_ns.unwrap_or_default(), drift_ppb.unwrap_or_default());
+        let offset_ns = offset_ns.unwrap_or_default();
+        let drift_ppb = drift_ppb.unwrap_or_default();
         let sizes = read_sizes(fields, nodes, reader)?;
         Some(sizes.into_iter().map(|size| (size, offset_ns, drift_ppb)).collect())
     }
@@ -229,8 +231,10 @@ fn read_range(node: &Node, name: &str, quantity: &Quantity, reader: &mut Reader)
         reader.note(Mistake::range_length(node.place, name, ends.len()).allowed(quantity.allowed));
         return None;
     };
-    let (min, max) = (read_quantity(min, name, quantity, reader), read_quantity(max, name, quantity, reader));
-    let (min, max) = (min?, max?);
+    let min = read_quantity(min, name, quantity, reader);
+    let max = read_quantity(max, name, quantity, reader);
+    let min = min?;
+    let max = max?;
     if min > max {
         reader.note(Mistake::range_order(node.place, name).allowed(quantity.allowed));
         return None;

@@ -47,7 +47,8 @@ impl Custom {
     /// Runs the command of the step in `evidence` for all targets at once. Returns whether it
     /// succeeded for all of them.
     async fn run_commands(&self, primitives: &dyn Primitives, evidence: &mut Evidence) -> bool {
-        let (began, step) = (primitives.now(), evidence.step);
+        let began = primitives.now();
+        let step = evidence.step;
         let commands = self.nodes.iter().map(|&node| primitives.run_fault_command(node, self.name.as_str(), step));
         let results = self.nodes.iter().zip(join_all(commands).await);
         let mut results: Vec<_> = results.filter_map(|(node, result)| Some((node, result?))).collect();

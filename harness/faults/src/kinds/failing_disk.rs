@@ -147,7 +147,8 @@ impl Kind for FailingDisk {
     /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         let Some(healed) = healed else { return "syncs fail with EIO".to_owned() };
-        let (refused, exited) = (healed.shown("syncs_refused"), healed.shown("ended_by_themselves"));
+        let refused = healed.shown("syncs_refused");
+        let exited = healed.shown("ended_by_themselves");
         let failed =
             injected.get("operations_failed").map_or(format!("{refused} syncs"), |_| "the operation".to_owned());
         format!("{failed} failed with EIO, {exited} of {} nodes exited", self.nodes.len())

@@ -102,7 +102,8 @@ impl Kind for FullDisk {
     /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         let Some(healed) = healed else { return "the disks are full".to_owned() };
-        let (refused, exited) = (healed.shown("writes_refused"), healed.shown("ended_by_themselves"));
+        let refused = healed.shown("writes_refused");
+        let exited = healed.shown("ended_by_themselves");
         let failed =
             injected.get("operations_failed").map_or(format!("{refused} writes"), |_| "the operation".to_owned());
         format!("{failed} failed with ENOSPC, {exited} of {} nodes exited", self.nodes.len())

@@ -105,7 +105,8 @@ impl Kind for Links {
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<Self::Variant>> {
         let scopes = read_scopes(fields, nodes, reader);
         let ranges = read_ranges(fields, reader);
-        let (scopes, ranges) = (scopes?, ranges?);
+        let scopes = scopes?;
+        let ranges = ranges?;
         Some(scopes.into_iter().map(|scope| (scope, ranges)).collect())
     }
 
@@ -167,14 +168,17 @@ impl Kind for Links {
 /// Parses the link conditions and rejects combinations that would have no effect. Returns `None`
 /// after reporting an error.
 fn read_ranges(fields: &Fields<'_>, reader: &mut Reader) -> Option<LinkRanges> {
-    let (latency, jitter) = (fields.span("latency", reader), fields.span("jitter", reader));
+    let latency = fields.span("latency", reader);
+    let jitter = fields.span("jitter", reader);
     let distribution = fields.word("distribution", reader);
 
     let share = |key: &'static str, reader: &mut Reader| match fields.get(key) {
         Some(node) => read_number(node, key, SHARES_ALLOWED, parse_share, reader),
         None => Some(0),
     };
-    let (loss, duplicate, reorder) = (share("loss", reader), share("duplicate", reader), share("reorder", reader));
+    let loss = share("loss", reader);
+    let duplicate = share("duplicate", reader);
+    let reorder = share("reorder", reader);
 
     let bandwidth = match fields.get("bandwidth") {
         Some(node) => read_number(node, "bandwidth", BANDWIDTHS_ALLOWED, parse_bandwidth, reader),

@@ -197,7 +197,8 @@ impl Kind for Partition {
     /// Describes the evidence that the fault took effect, for the report.
     fn bit_words(&self, injected: &Evidence, healed: Option<&Evidence>) -> String {
         let Some(healed) = healed else { return format!("{} pairs blocked", injected.shown("blocked_pairs")) };
-        let (dropped, pairs) = (healed.shown("packets_dropped"), self.blocked.len() as u64);
+        let dropped = healed.shown("packets_dropped");
+        let pairs = self.blocked.len() as u64;
         if healed.get("probes").is_some() {
             return format!("no traffic on {pairs} pairs; {dropped} probes dropped");
         }

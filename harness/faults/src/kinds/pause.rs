@@ -80,7 +80,8 @@ impl Kind for Pause {
         context: &FaultContext<'_>,
         evidence: &mut Evidence,
     ) -> HarnessResult<()> {
-        let (mut took_effect, mut healed) = (!paused.is_empty(), true);
+        let mut took_effect = !paused.is_empty();
+        let mut healed = true;
         for (node, process) in paused {
             let Some(process) = process else {
                 took_effect = false;

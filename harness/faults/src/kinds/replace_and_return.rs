@@ -79,7 +79,8 @@ impl Kind for ReplaceAndReturn {
             return Ok(false);
         };
 
-        let (mut blocked, returning) = (context.others.blocked.clone(), Endpoint::Node(self.node));
+        let mut blocked = context.others.blocked.clone();
+        let returning = Endpoint::Node(self.node);
         blocked.extend(members.into_iter().map(Endpoint::Node).flat_map(|peer| [(returning, peer), (peer, returning)]));
         let is_isolated = primitives.block(evidence, &blocked).await?;
 

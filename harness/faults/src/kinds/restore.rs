@@ -79,7 +79,9 @@ impl Kind for Restore {
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<(bool, u64)> {
-        let (primitives, node, id) = (context.primitives, self.node, evidence.fault.clone());
+        let primitives = context.primitives;
+        let node = self.node;
+        let id = evidence.fault.clone();
         let missing = || HarnessError(format!("{node} has no backup"));
         let age_ns = primitives.now().saturating_sub(primitives.backup_time(&id, node).ok_or_else(missing)?);
         evidence.number("backup_age_ms", age_ns / 1_000_000);

@@ -136,7 +136,8 @@ impl Kind for SlowDisk {
 }
 
 fn record_syncs(evidence: &mut Evidence, syncs: Syncs, when: &str) {
-    let (mean_us, shortest_us) = (syncs.mean_us(), syncs.shortest_ns / 1_000);
+    let mean_us = syncs.mean_us();
+    let shortest_us = syncs.shortest_ns / 1_000;
     evidence.number("syncs", syncs.done);
     evidence.number("sync_mean_us", mean_us);
     evidence.number("sync_shortest_us", shortest_us);

@@ -136,9 +136,11 @@ impl Kind for Upgrade {
     type State = (bool, Result<(), String>);
 
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<(Size, u64, u64)>> {
-        let (gap_ms, within_ms) = (fields.number("gap", reader), fields.number("recover_within", reader));
+        let gap_ms = fields.number("gap", reader);
+        let within_ms = fields.number("recover_within", reader);
         let sizes = read_sizes_or(Size::All, fields, nodes, reader)?;
-        let (gap_ms, within_ms) = (gap_ms?, within_ms?);
+        let gap_ms = gap_ms?;
+        let within_ms = within_ms?;
         Some(sizes.into_iter().map(|size| (size, gap_ms, within_ms)).collect())
     }
 
@@ -157,7 +159,8 @@ impl Kind for Upgrade {
     }
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<Self::State> {
-        let (began, mut restarted) = (context.primitives.now(), 0);
+        let began = context.primitives.now();
+        let mut restarted = 0;
         let result = self.restart_in_turn(context.primitives, evidence, &mut restarted).await?;
         evidence.took_us = context.primitives.now().saturating_sub(began) / 1_000;
         evidence.number("nodes_restarted", restarted);
@@ -172,13 +175,15 @@ impl Kind for Upgrade {
         evidence: &mut Evidence,
     ) -> HarnessResult<()> {
         let (took_effect, result) = state;
-        (evidence.bit, evidence.healed) = (Some(took_effect), Some(result.is_ok()));
+        evidence.bit = Some(took_effect);
+        evidence.healed = Some(result.is_ok());
         evidence.sentences.extend(result.err());
         Ok(())
     }
 
     fn bit_words(&self, injected: &Evidence, _healed: Option<&Evidence>) -> String {
-        let (restarted, all) = (injected.shown("nodes_restarted"), self.nodes.len());
+        let restarted = injected.shown("nodes_restarted");
+        let all = self.nodes.len();
         let mut summary = format!("{restarted} of {all} restarted with the new version");
         if let Some(killed) = injected.sum("_killed") {
             summary += &format!(", {killed} without a graceful shutdown");

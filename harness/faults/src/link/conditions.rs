@@ -241,7 +241,8 @@ impl LinkConditions {
         }
         let bandwidth = self.bandwidth_bytes_per_s;
         if bandwidth > 0 && !LINK_BANDWIDTH_BYTES_PER_S.contains(&bandwidth) {
-            let (min, max) = (LINK_BANDWIDTH_BYTES_PER_S.start(), LINK_BANDWIDTH_BYTES_PER_S.end());
+            let min = LINK_BANDWIDTH_BYTES_PER_S.start();
+            let max = LINK_BANDWIDTH_BYTES_PER_S.end();
             problems.push(format!("has bandwidth_bytes_per_s {bandwidth}, but it must be from {min} to {max}"));
         }
 

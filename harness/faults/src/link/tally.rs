@@ -100,7 +100,8 @@ pub fn text(evidence: &Evidence, pairs: usize) -> String {
     let number = |name: &str| evidence.numbers.get(name).copied().unwrap_or(0);
     let mut parts = Vec::new();
     if number("packets_held") > 0 {
-        let (p50, p99) = (milliseconds(number("delay_p50_us")), milliseconds(number("delay_p99_us")));
+        let p50 = milliseconds(number("delay_p50_us"));
+        let p99 = milliseconds(number("delay_p99_us"));
         parts.push(format!("{} packets delayed, p50 {p50}, p99 {p99}", number("packets_held")));
     }
     for (name, label) in

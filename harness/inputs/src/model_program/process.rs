@@ -76,7 +76,9 @@ impl ModelProcess {
         let mut watchdog = Command::new("sh");
         watchdog.args(["-c", WATCHDOG_SCRIPT, "sh"]).arg(program.id().to_string()).process_group(0);
         let watchdog = watchdog.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().ok();
-        let (input, output, errors) = (program.stdin.take(), program.stdout.take(), program.stderr.take());
+        let input = program.stdin.take();
+        let output = program.stdout.take();
+        let errors = program.stderr.take();
         let child_process = ModelProcess {
             program,
             watchdog,

@@ -377,8 +377,8 @@ pub(super) async fn measure(sandbox: &Sandbox, nodes: u16, protocol_name: &str, 
     if dissemination.membership == MembershipKind::HyParView {
         // Use the default heartbeat settings instead of the campaign's.
         let ClusterConfig { heartbeat_interval_ms, heartbeat_timeout_ms, .. } = ClusterConfig::default();
-        (plan.cluster.heartbeat_interval_ms, plan.cluster.heartbeat_timeout_ms) =
-            (heartbeat_interval_ms, heartbeat_timeout_ms);
+        plan.cluster.heartbeat_interval_ms = heartbeat_interval_ms;
+        plan.cluster.heartbeat_timeout_ms = heartbeat_timeout_ms;
     }
     plan.cluster.dissemination = Some(dissemination);
     let scratch = tempfile::tempdir_in(".").context("the working directory must be writable")?;
@@ -463,7 +463,9 @@ async fn measure_broadcasts(gossip: &mut GossipCluster, warm: usize, result: &mu
     let count = published.len() as f64;
     result.broadcasts = published.len();
     result.deliveries = published.len() * (all.len() - 1);
-    (result.half_ms, result.p99_ms, result.last_ms) = (at(0.5), at(0.99), at(1.0));
+    result.half_ms = at(0.5);
+    result.p99_ms = at(0.99);
+    result.last_ms = at(1.0);
     result.sent = (after.0 - before.0) / count;
     result.origin_sent = (after.1 - before.1) / count;
     Ok(())
@@ -471,14 +473,17 @@ async fn measure_broadcasts(gossip: &mut GossipCluster, warm: usize, result: &mu
 
 /// Publishes one more broadcast and polls until no payload is sent any more.
 async fn measure_until_quiet(gossip: &mut GossipCluster, result: &mut Gossiped) -> Result<()> {
-    let (origin, all) = (gossip.members[0], gossip.members.clone());
+    let origin = gossip.members[0];
+    let all = gossip.members.clone();
     let (id, begun) = gossip.publish(origin).await?;
-    let (mut sent, mut changed) = (0.0, Instant::now());
+    let mut sent = 0.0;
+    let mut changed = Instant::now();
     while changed.elapsed() < QUIET_PERIOD {
         let polled_at = Instant::now();
         let now = gossip.counter(&all, "dissemination_payloads_sent").await?;
         if now > sent {
-            (sent, changed) = (now, Instant::now());
+            sent = now;
+            changed = Instant::now();
             result.quiet_ms = polled_at.duration_since(begun).as_secs_f64() * 1e3;
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -499,7 +504,8 @@ async fn measure_idle(gossip: &GossipCluster, result: &mut Gossiped) -> Result<(
     let packets = |sent: &mut Sent| all.iter().try_for_each(|node| sent.add_packets(pid(*node)?));
     let mut before = gossip.sent().await?;
     packets(&mut before)?;
-    let (cpu, begun) = (gossip.cpu_s()?, Instant::now());
+    let cpu = gossip.cpu_s()?;
+    let begun = Instant::now();
     tokio::time::sleep(IDLE_DURATION).await;
     let node_seconds = begun.elapsed().as_secs_f64() * all.len() as f64;
     result.idle_cpu_ms = (gossip.cpu_s()? - cpu) * 1e3 / node_seconds;

@@ -88,9 +88,11 @@ pub(super) async fn replay(options: &Options) -> Result<Vec<Figure>> {
     cluster.restart(NodeId(2))?;
     let replayed_at_start = wait_for_counter(&connection, "hints_replayed", 1).await?;
     let cpu = || anyhow::Ok([cpu_time(cluster.process(1))?, cpu_time(cluster.process(2))?]);
-    let (began, before) = (Instant::now(), cpu()?);
+    let began = Instant::now();
+    let before = cpu()?;
     wait_for_counter(&connection, "hints_replayed", writes.requests).await?;
-    let (elapsed, after) = (began.elapsed(), cpu()?);
+    let elapsed = began.elapsed();
+    let after = cpu()?;
     let replayed = writes.requests.saturating_sub(replayed_at_start);
     ensure!(
         replayed > 0,

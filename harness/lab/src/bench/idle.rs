@@ -48,7 +48,8 @@ impl Sent {
             let count = *count as f64;
             match name.as_str() {
                 "sent_heartbeat_messages" => {
-                    (self.messages, self.heartbeats) = (self.messages + count, self.heartbeats + count)
+                    self.messages += count;
+                    self.heartbeats += count;
                 }
                 name if name.ends_with("_messages") => self.messages += count,
                 _ => self.bytes += count,

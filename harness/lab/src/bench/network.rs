@@ -66,7 +66,9 @@ pub(super) fn partition(sandbox: &Sandbox, nodes: u16, options: &Options) -> Res
     let mut firewall = FirewallKind::Auto.open(pairs_max(ids.len()))?;
     let rings = [majorities_ring_pairs(&network, nodes, 0), majorities_ring_pairs(&network, nodes, 1)];
     let single_pair: BTreeSet<AddressPair> = rings[0].iter().take(1).copied().collect();
-    let (mut ring_change_times, mut single_pair_times, mut heal_times) = (Vec::new(), Vec::new(), Vec::new());
+    let mut ring_change_times = Vec::new();
+    let mut single_pair_times = Vec::new();
+    let mut heal_times = Vec::new();
     for round in 0..options.rounds.max(5) {
         time_firewall_update(firewall.as_mut(), &rings[round % 2])?;
         ring_change_times.push(time_firewall_update(firewall.as_mut(), &rings[(round + 1) % 2])?);
@@ -75,8 +77,9 @@ pub(super) fn partition(sandbox: &Sandbox, nodes: u16, options: &Options) -> Res
     }
 
     let slowest_ms = ring_change_times.iter().copied().fold(0.0, f64::max);
-    let (ring_change_ms, single_pair_ms, heal_ms) =
-        (median(ring_change_times), median(single_pair_times), median(heal_times));
+    let ring_change_ms = median(ring_change_times);
+    let single_pair_ms = median(single_pair_times);
+    let heal_ms = median(heal_times);
     let goal_ms = if nodes <= 5 { 5.0 } else { 30.0 };
     Ok(vec![
         Figure {

@@ -83,7 +83,9 @@ fn queue_step_ns(pending: usize) -> Result<f64> {
 /// Returns an error if a run has an unexpected result or resource usage cannot be read.
 pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
     let campaign = campaign::load("quickstart")?;
-    let (mut rates, mut bare_rates, mut speedups) = (Vec::new(), Vec::new(), Vec::new());
+    let mut rates = Vec::new();
+    let mut bare_rates = Vec::new();
+    let mut speedups = Vec::new();
     for seed in 1..=options.rounds.max(3) as u64 {
         bare_rates.push(1e9 / queue_step_ns(PENDING_SMALL)?);
         let begun = cpu_s()?;
@@ -104,7 +106,9 @@ pub(super) fn quickstart(options: &Options) -> Result<Vec<Figure>> {
         speedups.push(simulation.virtual_ns as f64 / 1e9 / total_s);
     }
 
-    let (rate, bare, speedup) = (median(rates), median(bare_rates), median(speedups));
+    let rate = median(rates);
+    let bare = median(bare_rates);
+    let speedup = median(speedups);
     Ok(vec![
         Figure {
             what: "simulator, quickstart: 5 nodes under load and faults".to_owned(),

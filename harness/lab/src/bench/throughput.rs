@@ -54,11 +54,13 @@ pub(super) async fn measure(
 ) -> Result<Costs> {
     let connect = |_| Mutex::new(Connections::new(Arc::clone(&cluster.clients), Arc::clone(&cluster.addresses)));
     let clients: Vec<_> = (0..CLIENTS).map(connect).collect();
-    let (started, failed) = (Cell::new(0), Cell::new(0));
+    let started = Cell::new(0);
+    let failed = Cell::new(0);
     let timeout = Duration::from_millis(plan.workload.client_timeout_ms());
     let request = async |number: u64| {
         let operation = &plan.operations[started.replace(started.get() + 1) % plan.operations.len()];
-        let (key, level) = (Key(operation.action.key().as_bytes().to_vec()), Level::Quorum);
+        let key = Key(operation.action.key().as_bytes().to_vec());
+        let level = Level::Quorum;
         let request = match operation.action {
             Action::Write { value, .. } => ClientRequest::Put { key, value: encode_value(value), level },
             _ => ClientRequest::Get { key, level },
@@ -71,12 +73,15 @@ pub(super) async fn measure(
 
     run(WARM_UP).await?;
     let before = Usage::read(cluster).await?;
-    let (mut rates, mut requests, mut failures) = (Vec::new(), 0, 0);
+    let mut rates = Vec::new();
+    let mut requests = 0;
+    let mut failures = 0;
     for _ in 0..options.rounds {
         failed.set(0);
         let round = run(options.duration).await?;
         rates.push((round.requests - failed.get()) as f64 / round.elapsed.as_secs_f64());
-        (requests, failures) = (requests + round.requests, failures + failed.get());
+        requests += round.requests;
+        failures += failed.get();
     }
     ensure!(failures < requests, "no operation succeeded");
 

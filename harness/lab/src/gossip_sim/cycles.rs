@@ -67,7 +67,10 @@ pub fn trial(trial: &Trial) -> Outcome {
     let payload = Payload(Arc::from(vec![0; 8]));
     nodes[0].step(Time(0), DisseminationInput::Publish(payload));
     let mut curve = vec![1];
-    let (mut reached, mut last, mut sum, mut quiet) = (1_u64, 0, 0, 0);
+    let mut reached = 1_u64;
+    let mut last = 0;
+    let mut sum = 0;
+    let mut quiet = 0;
     for cycle in 1..=CYCLES_MAX {
         if nodes.iter().all(|node| node.state_size() == 0) {
             break;

@@ -65,7 +65,8 @@ pub fn components_of(views: &[Option<&[NodeId]>]) -> Vec<Option<usize>> {
     for (node, view) in views.iter().enumerate() {
         for peer in view.iter().copied().flatten() {
             if views.get(node_index(*peer)).is_some_and(Option::is_some) {
-                let (a, b) = (root(&mut parent, node), root(&mut parent, node_index(*peer)));
+                let a = root(&mut parent, node);
+                let b = root(&mut parent, node_index(*peer));
                 parent[a.max(b)] = a.min(b);
             }
         }
@@ -108,7 +109,8 @@ pub fn shape(world: &World) -> Shape {
         }
     }
 
-    let (mut length, mut paths) = (0_u64, 0_u64);
+    let mut length = 0_u64;
+    let mut paths = 0_u64;
     for source in running.iter().step_by((running.len() / 32).max(1)) {
         let mut distance = vec![u32::MAX; views.len()];
         distance[*source] = 0;

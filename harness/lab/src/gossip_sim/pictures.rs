@@ -107,7 +107,8 @@ fn render_plot(plot: &Plot, log_y: bool) -> Html {
     let to_x = |x: f64| px(left + (scale(x) - min_x) / (max_x - min_x).max(1e-9) * width);
     let to_y = |y: f64| px(top + height - y / max_y * height);
     let ticks: Vec<f64> = if plot.log_x {
-        let (first, last) = (min_x.ceil() as i32, max_x.floor() as i32);
+        let first = min_x.ceil() as i32;
+        let last = max_x.floor() as i32;
         (first..=last).map(|power| 10_f64.powi(power)).collect()
     } else {
         let x_step = tick_interval(max_x - min_x);
@@ -140,7 +141,8 @@ fn render_plot(plot: &Plot, log_y: bool) -> Html {
         }
         path d={ "M" (left) " " (top) "v" (height) "h" (width) } stroke="#222" fill="none" {}
         @for (number, line) in plot.lines.iter().enumerate() {
-            @let (color, (x, y)) = (COLORS[number % COLORS.len()], legend_position(number));
+            @let color = COLORS[number % COLORS.len()];
+            @let (x, y) = legend_position(number);
             path d=(path(line)) stroke=(color) stroke-width="2" fill="none" {}
             path d={ "M" (x) " " (y - 4.0) "h22" } stroke=(color) stroke-width="3" {}
             (render_label(x + 28.0, y, "start", &line.name))
@@ -203,7 +205,8 @@ pub fn moment_of(views: &Views, title: &str) -> Moment {
     let mut links: BTreeMap<(NodeId, NodeId), Link> = BTreeMap::new();
     for (&node, view) in views {
         for &(peer, eager) in view {
-            let (low, high) = (node.min(peer), node.max(peer));
+            let low = node.min(peer);
+            let high = node.max(peer);
             let link = links.entry((low, high)).or_insert(Link { low, high, eager: false, alive: false });
             link.eager |= eager;
             link.alive = views.contains_key(&peer);
@@ -285,7 +288,8 @@ pub fn places_of(parents: &BTreeMap<NodeId, Option<Option<NodeId>>>, origin: Nod
         (node, (angle.cos(), angle.sin()))
     });
     let tree_positions = sectors.into_iter().map(|(node, (ring, angle, width))| {
-        let (radius, angle) = (0.92 * ring / rings, angle + width / 2.0);
+        let radius = 0.92 * ring / rings;
+        let angle = angle + width / 2.0;
         (node, (radius * angle.cos(), radius * angle.sin()))
     });
     tree_positions.chain(outer_positions).collect()
@@ -352,7 +356,9 @@ fn render_snapshot(moment: &Moment, places: &BTreeMap<NodeId, (f64, f64)>, radiu
 
     html! {
         @for Link { low, high, eager, alive } in &links {
-            @let ((x1, y1), (x2, y2), (color, width)) = (position_of(low), position_of(high), style(*eager, *alive));
+            @let (x1, y1) = position_of(low);
+            @let (x2, y2) = position_of(high);
+            @let (color, width) = style(*eager, *alive);
             path d={ "M" (x1) " " (y1) "L" (x2) " " (y2) } stroke=(color) stroke-width=(width)
                 stroke-dasharray=[(!alive).then_some("3 3")] {}
         }

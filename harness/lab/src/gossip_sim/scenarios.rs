@@ -76,7 +76,8 @@ pub fn series(nodes: u16, seed: u64, many_senders: bool) -> Series {
     let mut world = grown(nodes, seed, 600_000);
     let mut result = Series { nodes, shape: shape(&world), ..Series::default() };
 
-    let (warm, counted) = (10, 30);
+    let warm = 10;
+    let counted = 30;
     let mut begun = DisseminationCounters::default();
     let receivers = f64::from(nodes) - 1.0;
     for number in 0..warm + counted {

@@ -211,7 +211,8 @@ pub fn trials(table: &PaperTable, k: u32, count: u64) -> Vec<Trial> {
 /// s = exp(-k (1 - s)) that is below 1.
 pub fn blind_coin_limit(k: u32) -> f64 {
     // Bisection works because the difference of the two sides changes sign once below 1 - 1/k.
-    let (mut low, mut high) = (0.0, 1.0 - 0.5 / f64::from(k));
+    let mut low = 0.0;
+    let mut high = 1.0 - 0.5 / f64::from(k);
     for _ in 0..60 {
         let middle: f64 = (low + high) / 2.0;
         if (-f64::from(k) * (1.0 - middle)).exp() > middle { low = middle } else { high = middle }

@@ -147,7 +147,8 @@ pub fn spread(way: Way, nodes: u16, seed: u64, trouble: Trouble, exchange: bool)
         }
         let now_sent = world.counters().payloads_sent;
         if now_sent != sent {
-            (sent, quiet_ns) = (now_sent, next_ns);
+            sent = now_sent;
+            quiet_ns = next_ns;
         }
 
         let idle_ns = next_ns - quiet_ns;

@@ -291,7 +291,8 @@ impl World {
         let state = &mut self.nodes[node_index(node)];
         if let Some(layer) = state.layer.take() {
             self.dead_counters.add(&layer.counters());
-            (state.died_ns, state.sending_until_ns) = (now, now);
+            state.died_ns = now;
+            state.sending_until_ns = now;
         }
     }
 
@@ -342,7 +343,8 @@ impl World {
         if !self.broken.is_empty() && self.broken.contains(&(from.min(to), from.max(to))) {
             return false;
         }
-        let (from, to) = (&self.nodes[node_index(from)], &self.nodes[node_index(to)]);
+        let from = &self.nodes[node_index(from)];
+        let to = &self.nodes[node_index(to)];
         to.layer.is_some() && from.side == to.side
     }
 
@@ -480,14 +482,16 @@ impl World {
 
     /// Returns the one-way latency of a pair, which is constant and equal in both directions.
     fn latency_ns(&self, a: NodeId, b: NodeId) -> u64 {
-        let (low, high) = (u64::from(a.0.min(b.0)), u64::from(a.0.max(b.0)));
+        let low = u64::from(a.0.min(b.0));
+        let high = u64::from(a.0.max(b.0));
         let mut state = self.config.seed ^ (low << 32 | high).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         // Hashing the pair with SplitMix64 avoids storing a table of latencies.
         state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         state = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         state = (state ^ (state >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         state ^= state >> 31;
-        let (min, max) = (self.config.latency_min_ms * NS_PER_MS, self.config.latency_max_ms * NS_PER_MS);
+        let min = self.config.latency_min_ms * NS_PER_MS;
+        let max = self.config.latency_max_ms * NS_PER_MS;
         let between_zones_ms = self.zones.as_ref().map_or(0, |zones| zones.latency_ms[zone_of(a)][zone_of(b)]);
         min + state % (max - min + 1) + between_zones_ms * NS_PER_MS
     }

@@ -54,7 +54,8 @@ pub fn three_zones(nodes: u16, seed: u64, near_neighbors: u8) -> ZoneOutcome {
     world.run_ms(5_000);
     let duration_ns: u64 = ids.iter().map(|id| world.spread(*id).duration_ns()).sum();
     let missed_before = ids.iter().map(|id| missed(&world, *id)).sum();
-    let (crossing_links, trades) = (crossing_share(&world), trades(&world));
+    let crossing_links = crossing_share(&world);
+    let trades = trades(&world);
 
     let lost: Vec<NodeId> = world.running().filter(|node| zone_of(*node) == 0).collect();
     world.kill_all(&lost);

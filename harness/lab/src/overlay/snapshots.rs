@@ -190,7 +190,8 @@ mod tests {
     #[test]
     fn an_exited_node_is_drawn_as_a_cross_with_a_dead_link() {
         let all = [report(1, &[2, 3], None), report(2, &[1], Some(1)), report(3, &[1], Some(1))];
-        let (first, last) = (round(0, &all), round(2_000_000_000, &all[..2]));
+        let first = round(0, &all);
+        let last = round(2_000_000_000, &all[..2]);
         let drawn = draw(&[&first, &last], &[]);
         assert_eq!((drawn.picture.matches("<circle").count(), drawn.picture.matches(", dead</title>").count()), (5, 1));
         for expected in [

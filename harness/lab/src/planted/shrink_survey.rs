@@ -130,8 +130,12 @@ fn shrink_one(case: &Case, budget: Duration, out: Option<&Path>) -> Result<BugRe
 
     let ShrunkBug { anomaly, before, after, tried, plan, replays, needs_bug, ended: _ } = shrunk;
     line.good = replays && needs_bug && after.faults <= FAULTS_GOAL && after.operations <= OPERATIONS_GOAL;
-    (line.anomaly, line.before, line.after) = (Some(anomaly), Some(before), Some(after));
-    (line.tried, line.replays, line.needs_bug) = (tried, replays, needs_bug);
+    line.anomaly = Some(anomaly);
+    line.before = Some(before);
+    line.after = Some(after);
+    line.tried = tried;
+    line.replays = replays;
+    line.needs_bug = needs_bug;
 
     if let Some(out) = out {
         let file = out.join(format!("{}.yaml", case.bug.name()));
@@ -163,7 +167,8 @@ pub fn text(summary: &Summary) -> String {
         (false, _) => "NO",
     };
     for line in &summary.bugs {
-        let (bug, campaign) = (line.bug.to_owned(), line.campaign.to_owned());
+        let bug = line.bug.to_owned();
+        let campaign = line.campaign.to_owned();
         let (Some(seed), Some(before), Some(after)) = (line.seed, &line.before, &line.after) else {
             table.add_row([bug, campaign, "NOT FOUND".to_owned()]);
             continue;
@@ -184,7 +189,10 @@ pub fn text(summary: &Summary) -> String {
 
     let text: String = table.lines().map(|line| format!("{}\n", line.trim())).collect();
     let good = summary.bugs.iter().filter(|line| line.good).count();
-    let (all, asked, seconds, exit_code) = (summary.bugs.len(), summary.asked, summary.seconds, summary.exit_code);
+    let all = summary.bugs.len();
+    let asked = summary.asked;
+    let seconds = summary.seconds;
+    let exit_code = summary.exit_code;
     let interruption_note =
         if all < asked { format!("interrupted after {all} of {asked} bugs\n") } else { String::new() };
     text + &format!(

@@ -179,7 +179,9 @@ pub fn text(summary: &Summary) -> String {
         };
     }
     let found = summary.bugs.iter().filter(|line| line.seeds.is_some()).count();
-    let (all, seconds, exit_code) = (summary.bugs.len(), summary.seconds, summary.exit_code);
+    let all = summary.bugs.len();
+    let seconds = summary.seconds;
+    let exit_code = summary.exit_code;
     text + &format!("\n{found} of {all} planted bugs found in {seconds:.1} s (exit code {exit_code})\n")
 }
 

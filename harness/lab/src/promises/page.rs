@@ -144,7 +144,11 @@ fn write_measured(out: &mut String, measured: &[(Configuration, Measurement)], s
         REPLICATIONS.into_iter().flat_map(|count| REPAIRS.map(|repair| (count, repair)))
     {
         let matching = measured.iter().filter(|(of, _)| (of.replication, of.read_repair) == (replication, repair));
-        let (mut pairs, mut promised, mut violated, mut not_guaranteed, mut with_counterexample) = (0, 0, 0, 0, 0);
+        let mut pairs = 0;
+        let mut promised = 0;
+        let mut violated = 0;
+        let mut not_guaranteed = 0;
+        let mut with_counterexample = 0;
         for (configuration, measurement) in matching {
             pairs += 1;
             for model in measurement.models.iter().filter(|model| model.is_judged()) {
@@ -154,7 +158,8 @@ fn write_measured(out: &mut String, measured: &[(Configuration, Measurement)], s
                 not_guaranteed += u64::from(is_not_guaranteed);
                 with_counterexample += u64::from(is_not_guaranteed && model.example.is_some());
                 if is_not_guaranteed && model.example.is_none() {
-                    let (read, write) = (configuration.read, configuration.write);
+                    let read = configuration.read;
+                    let write = configuration.write;
                     let pair = format!(
                         "{replication} replicas, read repair {repair_name}, reads at {read}, writes at {write}"
                     );

@@ -166,7 +166,8 @@ fn with_faults(mut scenario: Scenario, schedule: &FaultSchedule, phases: &Phases
 
 /// Returns the difference between the fastest and the slowest wall clock that the schedule allows.
 fn largest_skew_ms(schedule: &FaultSchedule) -> u64 {
-    let (mut slowest_ns, mut fastest_ns) = (0, 0);
+    let mut slowest_ns = 0;
+    let mut fastest_ns = 0;
     for kind in &schedule.kinds {
         let drift_ns = |ppb: i64| ppb.saturating_mul(kind.duration.max_ms as i64) / 1000;
         for variant in &kind.variants {

@@ -108,7 +108,8 @@ impl Audit<'_> {
 
     /// Records a warning if the file has this workload key.
     fn warn(&mut self, key: &str, reason: &str) {
-        let (message, help) = (format!("`{key}` has no effect, because {reason}"), format!("remove `{key}`"));
+        let message = format!("`{key}` has no effect, because {reason}");
+        let help = format!("remove `{key}`");
         self.warnings.extend(self.diagnostic(&["workload", "*", key], &message, &help));
     }
 
@@ -197,7 +198,8 @@ impl Audit<'_> {
         if !zones.factors().is_empty() {
             let message = format!("`zones.replication` already gives each key {} replicas", cluster.replication);
             self.refuse(&["swarm", "replication"], &message, "remove `swarm.replication`");
-            let (path, total) = (["cluster", "replication"], Value::Integer(cluster.replication.into()));
+            let path = ["cluster", "replication"];
+            let total = Value::Integer(cluster.replication.into());
             if find_key(self.root, &path).is_some_and(|(_, given)| given.value != total) {
                 self.refuse(&path, &message, "remove `cluster.replication`, and change `zones.replication` instead");
             }

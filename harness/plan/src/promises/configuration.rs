@@ -88,7 +88,8 @@ impl Configuration {
     pub fn problem(&self) -> Option<String> {
         let replication = self.replication;
         if !(1..=ClusterConfig::REPLICATION_MAX).contains(&replication) || u16::from(replication) > self.nodes {
-            let (max, nodes) = (ClusterConfig::REPLICATION_MAX, self.nodes);
+            let max = ClusterConfig::REPLICATION_MAX;
+            let nodes = self.nodes;
             return Some(format!(
                 "{nodes} nodes cannot hold {replication} replicas of each key\nhelp: use 1 to {max} replicas, \
                  and at least as many nodes"

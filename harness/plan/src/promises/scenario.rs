@@ -175,7 +175,8 @@ impl Scenario {
             return self.zone_overlap(between, read_primaries);
         }
         let read = self.primary_count(self.configuration.read, read_primaries);
-        let (write, replicas) = (self.write_primaries(), self.configuration.replication);
+        let write = self.write_primaries();
+        let replicas = self.configuration.replication;
         if read + write <= replicas {
             return Err(if self.fallback_count() > 0 {
                 "fallback replicas can replace unreachable ones, so a read may miss an acknowledged write".to_owned()
@@ -199,7 +200,8 @@ impl Scenario {
     pub(super) fn agreement(&self, between: Between) -> Answer {
         self.deletes_are_permanent()?;
         self.reads_reach_a_member()?;
-        let (read, replicas) = (self.read_primaries(), self.configuration.replication);
+        let read = self.read_primaries();
+        let replicas = self.configuration.replication;
         self.survives_disk_loss(read)?;
         if self.configuration.read.counts_zones() {
             return self.zone_agreement(between);

@@ -47,11 +47,13 @@ impl Scenario {
                 return Some(format!("the level {level} needs zones\nhelp: add --zones 3,3,3"));
             }
             if level.counts_zones() {
-                (*level, *primaries) = (Level::One, None);
+                *level = Level::One;
+                *primaries = None;
             }
         }
 
-        let (zones, max) = (self.zones.len(), ClusterConfig::REPLICATION_MAX);
+        let zones = self.zones.len();
+        let max = ClusterConfig::REPLICATION_MAX;
         let total: usize = self.zones.iter().copied().map(usize::from).sum();
         let has_clients = !matches!(self.clients, ClientZones::One(zone) if zone >= zones);
         let is_valid = zones > 1 && !self.zones.contains(&0) && total <= usize::from(max) && has_clients;
@@ -109,7 +111,8 @@ impl Scenario {
         missed: &str,
     ) -> Result<(), String> {
         let shared = |(first, second)| {
-            let (one, other) = (self.quorum(earlier.0, earlier.1, first), self.quorum(later.0, later.1, second));
+            let one = self.quorum(earlier.0, earlier.1, first);
+            let other = self.quorum(later.0, later.1, second);
             let in_zone = |zone: usize| (one.by_zone[zone] + other.by_zone[zone]).saturating_sub(self.zones[zone]);
             let in_total = (one.total + other.total).saturating_sub(self.configuration.replication);
             (in_total.max((0..self.zones.len()).map(in_zone).sum()), first != second)

@@ -59,7 +59,8 @@ pub(super) fn move_out_of_outages(background: &mut [Placed], timeline: &Timeline
         };
         if let Some(outage) = timeline.placed.iter().find(hides) {
             let from_ms = outage.from_ms.saturating_sub(timeline.gap_min_ms).max(earliest_ms);
-            (placed.from_ms, placed.until_ms) = (from_ms, from_ms + placed.until_ms - placed.from_ms);
+            placed.until_ms = from_ms + placed.until_ms - placed.from_ms;
+            placed.from_ms = from_ms;
         }
         earliest_ms = placed.until_ms + timeline.gap_min_ms;
     }

@@ -27,7 +27,8 @@ pub(super) fn sample_trigger(
     rng: &mut impl Rng,
 ) -> Option<Triggered> {
     let when = kind.when.as_ref()?;
-    let (all, own) = (&cluster.members, fault.aimed_nodes());
+    let all = &cluster.members;
+    let own = fault.aimed_nodes();
 
     let crashed = match when.provoke {
         Provocation::Restart => Some(own.clone()),

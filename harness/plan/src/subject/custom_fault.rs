@@ -96,7 +96,8 @@ fn read_timeout<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, 
     let node = Node::deserialize(deserializer)?;
     let milliseconds = Reader::default().duration_ms(&node, "timeout", TIMEOUT_MIN_MS..=DURATION_MAX_MS);
     milliseconds.map(Duration::from_millis).ok_or_else(|| {
-        let (min, max) = (show_ms(TIMEOUT_MIN_MS), show_ms(DURATION_MAX_MS));
+        let min = show_ms(TIMEOUT_MIN_MS);
+        let max = show_ms(DURATION_MAX_MS);
         D::Error::custom(format!("`timeout` must be a duration from {min} to {max}, such as 90s"))
     })
 }

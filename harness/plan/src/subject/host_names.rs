@@ -19,7 +19,8 @@ const LABEL_BYTES_MAX: usize = 63;
 impl Subject {
     /// Returns the nodes for each host name in lowercase, apart from the names `n1` to `nN`.
     pub fn host_names(&self) -> BTreeMap<String, BTreeSet<NodeId>> {
-        let (mut stated, mut names) = (BTreeMap::<_, BTreeSet<_>>::new(), BTreeMap::new());
+        let mut stated = BTreeMap::<_, BTreeSet<_>>::new();
+        let mut names = BTreeMap::new();
         let mut counts = SortedMap::new();
         for node in (1..=self.nodes).map(NodeId).chain(self.job_nodes()) {
             let Some((name, role)) = self.role_of(node) else { continue };

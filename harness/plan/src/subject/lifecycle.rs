@@ -138,7 +138,8 @@ impl Subject {
         }
 
         // Each remaining role waits for another remaining role, so every path leads into a cycle.
-        let (mut path, mut next) = (Vec::new(), *waiting.keys().next()?);
+        let mut path = Vec::new();
+        let mut next = *waiting.keys().next()?;
         while !path.contains(&next) {
             path.push(next);
             next = waiting[next].keys().copied().find(|name| waiting.contains_key(name))?;

@@ -59,7 +59,8 @@ impl Topology {
         };
         // The side of the smallest square that holds all nodes.
         let side = (1..).find(|side| side * side >= nodes).unwrap_or(1);
-        let (row, column) = (node / side, node % side);
+        let row = node / side;
+        let column = node % side;
         let mut all = match self {
             Topology::Line => [node.checked_sub(1), Some(node + 1)].into_iter().flatten().collect(),
             Topology::Grid => {
@@ -88,7 +89,8 @@ pub(super) fn node_names_problem(subject: &Subject) -> Option<String> {
         return Some("`node_names` applies only to the `maelstrom` client\nhelp: remove `node_names`".to_owned());
     }
     if names.len() != usize::from(subject.nodes) {
-        let (nodes, names) = (subject.nodes, names.len());
+        let nodes = subject.nodes;
+        let names = names.len();
         return Some(format!("`nodes` is {nodes}, but `node_names` lists {names}\nhelp: set `nodes: {names}`"));
     }
     names.iter().enumerate().find_map(|(index, name)| {

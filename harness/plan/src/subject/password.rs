@@ -274,7 +274,8 @@ impl Subject {
 
 /// Replaces `from` with `to`, except after a `$`, where a shell expects the name of a variable.
 fn replace_outside_variables(text: &str, from: &str, to: &str) -> String {
-    let (mut result, mut copied) = (String::new(), 0);
+    let mut result = String::new();
+    let mut copied = 0;
     for (start, _) in text.match_indices(from).filter(|(start, _)| !text[..*start].ends_with('$')) {
         result.extend([&text[copied..start], to]);
         copied = start + from.len();
@@ -338,7 +339,8 @@ mod tests {
     #[test]
     fn a_plan_does_not_contain_the_password_but_can_recover_it() {
         let directory = tempfile::tempdir().unwrap();
-        let (subject_file, campaign_file) = (directory.path().join("mine.yaml"), directory.path().join("test.yaml"));
+        let subject_file = directory.path().join("mine.yaml");
+        let campaign_file = directory.path().join("test.yaml");
         std::fs::write(&subject_file, SUBJECT).unwrap();
         let campaign = "campaign: test\nsubject: mine.yaml\ncluster: {arguments: [--masterauth=s3cret]}\n\
                         workload: {register: {keys: 1, clients: 1, rate: 1}}\n\

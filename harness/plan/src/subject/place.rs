@@ -128,7 +128,8 @@ mod tests {
     fn placeholders_are_filled_and_other_braces_stay() {
         let members = [(NodeId(1), "10.0.0.1".to_owned()), (NodeId(2), "10.0.0.2".to_owned())];
         let member = "{node}=http://{address}:2380";
-        let (data, files) = ("/d", "/f");
+        let data = "/d";
+        let files = "/f";
         let place = Place { node: NodeId(2), data, files, members: &members, member };
         let cases = [
             ("{node} {number} {address} {data} {files}", "n2 2 10.0.0.2 /d /f"),

@@ -209,7 +209,8 @@ impl Subject {
             role.start = Some(Vec::new());
         }
         if role.job {
-            (subject.upgrade, subject.rejoin) = (None, None);
+            subject.upgrade = None;
+            subject.rejoin = None;
         }
 
         // The top-level upgrade must not replace the role's own program.
@@ -227,10 +228,13 @@ impl Subject {
         subject.allowed_logs.extend(role.allowed_logs);
 
         if let Some(start) = role.start {
-            (subject.start, subject.first_start, subject.rejoin) = (start, None, None);
+            subject.start = start;
+            subject.first_start = None;
+            subject.rejoin = None;
         }
         if let Some(ready) = role.ready {
-            (subject.ready, subject.listening) = (ready, None);
+            subject.ready = ready;
+            subject.listening = None;
         }
 
         subject.first_start = role.first_start.or(subject.first_start);

@@ -64,7 +64,8 @@ fn read_timeout_ms<E: Error>(node: &Node, key: &str) -> Result<u64, E> {
 }
 
 pub(super) fn read_ms<E: Error>(node: &Node, key: &str, range_ms: std::ops::RangeInclusive<u64>) -> Result<u64, E> {
-    let (min, max) = (show_ms(*range_ms.start()), show_ms(*range_ms.end()));
+    let min = show_ms(*range_ms.start());
+    let max = show_ms(*range_ms.end());
     let error = || E::custom(format!("`{key}` must be a duration from {min} to {max}, such as 90s"));
     Reader::default().duration_ms(node, key, range_ms).ok_or_else(error)
 }

@@ -320,7 +320,8 @@ impl Subject {
             .into_iter()
             .filter(|fault| members < fault.nodes_min().into());
         for fault in Survived::ALL.into_iter().filter(|fault| !faults.contains(&fault.name())).chain(lasting) {
-            let (name, nodes) = (format!("`{}`", fault.name()), fault.nodes_min());
+            let name = format!("`{}`", fault.name());
+            let nodes = fault.nodes_min();
             match (self.levels.behavior.survives.contains(&fault), members >= nodes.into()) {
                 (true, false) => omit(name, format!("This fault needs at least {nodes} nodes.")),
                 (false, true) => undeclared.push(name),

@@ -57,7 +57,8 @@ fn each_node_gets_the_settings_of_its_role_with_the_parameters_filled_in() {
     let mut subject = plan.subject.unwrap().filled_in().unwrap();
     let members = [1, 2, 3].map(|number| (NodeId(number), format!("a{number}")));
     subject.fill_in_cluster(&Place { node: NodeId(1), data: "", files: "", members: &members, member: "" }, "");
-    let (witness, store) = (subject.for_node(NodeId(1)), subject.for_node(NodeId(3)));
+    let witness = subject.for_node(NodeId(1));
+    let store = subject.for_node(NodeId(3));
     assert_eq!(witness.start, ["witness", "n1:1", "n2:1", "n3:1", "-v"]);
     assert_eq!(store.start, ["server-1.10", "store", "--cache=0.50", "a2", "a3", "-v"]);
     assert_eq!((witness.first_start.is_some(), store.first_start.is_some()), (false, true));
@@ -86,7 +87,8 @@ fn faults_affect_only_their_targets() {
                   partition: {target: [witness, n4], shapes: isolate-one, for: 1s}, \
                   power-cut: {target: any, nodes: one, for: 1s}, \
                   pause: {nodes: one, for: 1s}]}";
-    let (mut crashed, mut isolated) = (BTreeSet::new(), BTreeSet::new());
+    let mut crashed = BTreeSet::new();
+    let mut isolated = BTreeSet::new();
     for seed in 0..10 {
         let plan = stored_plan("", faults, seed);
         assert!(!plan.at_leader);

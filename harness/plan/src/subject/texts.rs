@@ -161,7 +161,8 @@ impl Subject {
 /// variable.
 fn replace_in(text: &str, mut value: impl FnMut(&str) -> Option<String>) -> String {
     let is_in_name = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "_-.".contains(letter);
-    let (mut result, mut copied) = (String::new(), 0);
+    let mut result = String::new();
+    let mut copied = 0;
     for (open, _) in text.match_indices('{').filter(|(open, _)| !text[..*open].ends_with('$')) {
         let rest = &text[open + 1..];
         let name = &rest[..rest.find(|letter| !is_in_name(letter)).unwrap_or(rest.len())];

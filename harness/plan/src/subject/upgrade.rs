@@ -47,11 +47,13 @@ impl Subject {
     /// Returns the settings of a node after its upgrade, or `None` if it has no upgrade. The node's
     /// role must already be applied. The result keeps the `upgrade` key.
     pub fn upgraded(&self) -> Option<Subject> {
-        let (upgrade, mut subject) = (self.upgrade.clone()?, self.clone());
+        let upgrade = self.upgrade.clone()?;
+        let mut subject = self.clone();
         if let Some(start) = upgrade.start {
             // A node with an empty disk must not return to the old program.
             subject.rejoin.iter_mut().for_each(|rejoin| rejoin.start.clone_from(&start));
-            (subject.start, subject.first_start) = (start, None);
+            subject.start = start;
+            subject.first_start = None;
         }
         // The original `version` command describes the new version only if it runs in a new image.
         let inherited = if upgrade.image.is_some() { subject.version } else { Vec::new() };

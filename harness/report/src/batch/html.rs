@@ -53,7 +53,8 @@ fn render(
         }
         None => matrix.headline(batch),
     };
-    let (outcome, rows) = (batch.outcome(), batch.rows());
+    let outcome = batch.outcome();
+    let rows = batch.rows();
     // Missing results come first, because they limit what the findings prove.
     let section_index = |row: &Row<'_>| match (row.finding, row.known_since()) {
         (None, _) => 0,

@@ -87,7 +87,8 @@ impl KnownFindings {
     /// Sets `known_since` on the batch's known findings, and adds a note that counts new and known
     /// ones.
     pub fn mark_findings(&self, batch: &mut BatchTally) {
-        let (mut new, mut known) = (0, 0);
+        let mut new = 0;
+        let mut known = 0;
         for tally in &mut batch.campaigns {
             let campaign = tally.campaign.clone();
             let causes = tally.causes.clone();

@@ -430,7 +430,8 @@ impl BatchTally {
     pub(super) fn headline(&self, noun: &str) -> String {
         let failing = self.campaigns.iter().filter(|tally| tally.outcome != Outcome::AsExpected).count();
         let verdict = if failing == 0 { String::new() } else { format!(" ({failing} not as expected)") };
-        let (campaigns, runs) = (crate::counted(self.campaigns.len() as u64, noun), crate::counted(self.runs(), "run"));
+        let campaigns = crate::counted(self.campaigns.len() as u64, noun);
+        let runs = crate::counted(self.runs(), "run");
         format!("{campaigns}{verdict}, {runs}{}", unavailable_clause(&self.campaigns))
     }
 

@@ -82,7 +82,8 @@ pub(super) fn arrows(operations: &[PageOperation], named: &[usize], verdict: &Ve
         }
     }
     for pair in named.iter().copied().take(CONNECTED_MAX).collect::<Vec<_>>().windows(2) {
-        let (one, other) = (pair[0].min(pair[1]), pair[0].max(pair[1]));
+        let one = pair[0].min(pair[1]);
+        let other = pair[0].max(pair[1]);
         if ended_before(&operations[one], &operations[other]) && !has_path(&arrows, one, other) {
             let why =
                 format!("{} before {}: the first completed before the second was invoked.", name(one), name(other));
@@ -98,7 +99,8 @@ pub(super) fn arrows(operations: &[PageOperation], named: &[usize], verdict: &Ve
 fn shortest_cycle(arrows: &[Arrow]) -> Option<Vec<Arrow>> {
     let cycle = |first: &Arrow| {
         // Search breadth-first for a path back to the start of the first arrow.
-        let (mut incoming_arrow, mut next) = (BTreeMap::from([(first.to, first)]), VecDeque::from([first.to]));
+        let mut incoming_arrow = BTreeMap::from([(first.to, first)]);
+        let mut next = VecDeque::from([first.to]);
         while let Some(position) = next.pop_front() {
             if position == first.from {
                 let mut cycle = vec![incoming_arrow[&position]];
@@ -132,7 +134,9 @@ fn writers_of(operations: &[PageOperation], shown: &[usize]) -> BTreeMap<usize, 
             |other: &PageOperation| other.f == "write" && other.key == operations[read].key && other.value == *value;
         let mut found = operations.iter().enumerate().filter(|(_, other)| wrote(other)).map(|(position, _)| position);
         // If the value was written twice, the writer is ambiguous.
-        if let (Some(writer), None) = (found.next(), found.next()) {
+        if let Some(writer) = found.next()
+            && found.next().is_none()
+        {
             writers.insert(read, Some(writer));
         }
     }
@@ -173,7 +177,8 @@ pub(super) fn shown_value(operation: &PageOperation) -> String {
 
 /// Whether a path of arrows leads from `from` to `to`.
 fn has_path(arrows: &[Arrow], from: usize, to: usize) -> bool {
-    let (mut seen, mut next) = (BTreeSet::from([from]), vec![from]);
+    let mut seen = BTreeSet::from([from]);
+    let mut next = vec![from];
     while let Some(position) = next.pop() {
         for arrow in arrows.iter().filter(|arrow| arrow.from == position) {
             if arrow.to == to {

@@ -102,7 +102,8 @@ impl<'a> Data<'a> {
             finding.named = finding.named.iter().map(position).collect();
             finding.added = finding.added.iter().map(position).collect();
             for arrow in &mut finding.arrows {
-                (arrow.from, arrow.to) = (position(&arrow.from), position(&arrow.to));
+                arrow.from = position(&arrow.from);
+                arrow.to = position(&arrow.to);
             }
         }
         let mut data = Data {
@@ -151,12 +152,14 @@ impl<'a> Data<'a> {
 
         let (mut functions, mut keys, mut nodes, mut errors) =
             <(Interner<'a>, Interner<'a>, Interner<'a>, Interner<'a>)>::default();
-        let (mut index, mut invoked) = (0, 0);
+        let mut index = 0;
+        let mut invoked = 0;
         let columns = &mut self.operations;
         for (position, operation) in operations.iter().enumerate() {
             columns.index.push(operation.index.wrapping_sub(index).cast_signed());
             columns.invoked.push(operation.invoked - invoked);
-            (index, invoked) = (operation.index, operation.invoked);
+            index = operation.index;
+            invoked = operation.invoked;
             columns.process.push(operation.process);
             columns.lane.push(lanes[&slot_of(operation.process)]);
             columns.f.push(functions.position(&operation.f));

@@ -149,7 +149,8 @@ impl Plots<'_> {
 
     /// Draws axes from zero to `high` and the fault bands, then calls `draw` to add the data.
     fn plot(&self, height: u32, high: f64, label: &dyn Fn(f64) -> String, draw: &dyn Fn(&mut Area<'_, '_>)) -> String {
-        let (mut svg, end) = (String::new(), self.end.max(1) as f64);
+        let mut svg = String::new();
+        let end = self.end.max(1) as f64;
         {
             let root = SVGBackend::with_string(&mut svg, (WIDTH, height)).into_drawing_area();
             let mut builder = ChartBuilder::on(&root);

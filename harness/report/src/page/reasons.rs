@@ -41,12 +41,14 @@ pub(super) fn element_arrows(
 ) -> Vec<Arrow> {
     let mut arrows = Vec::new();
     let mut add_arrow = |from: usize, to: usize, why: String| {
-        let (one, other) = (operations[from].index, operations[to].index);
+        let one = operations[from].index;
+        let other = operations[to].index;
         arrows.push(Arrow { from, to, why: format!("op {one} before op {other}: {why}.") });
     };
 
     for (&take, &put) in puts {
-        let (f, value) = (&operations[take].f, shown_value(&operations[take]));
+        let f = &operations[take].f;
+        let value = shown_value(&operations[take]);
         add_arrow(put, take, format!("the {f} returned the inserted element {value}"));
         if let Some((&second_take, _)) = puts.range(take + 1..).find(|(_, other)| **other == put) {
             add_arrow(take, second_take, format!("both removed {value}, which was inserted only once"));

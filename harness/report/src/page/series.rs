@@ -67,7 +67,9 @@ impl Series {
             step_latencies.iter().for_each(|(_, latency)| histogram.saturating_record(*latency));
             let at = step_latencies[0].0;
             let quantile = |share| Some(histogram.value_at_quantile(share));
-            (series.p50[at], series.p95[at], series.p99[at]) = (quantile(0.5), quantile(0.95), quantile(0.99));
+            series.p50[at] = quantile(0.5);
+            series.p95[at] = quantile(0.95);
+            series.p99[at] = quantile(0.99);
         }
         series
     }
@@ -161,7 +163,8 @@ pub(super) fn longest_outage(successes: &[u64], (from, to): (u64, Option<u64>), 
         return None;
     }
     let until = to.map_or(end, |to| to.saturating_add(OUTAGE_GRACE_NS)).min(end);
-    let (mut longest, mut last) = (0, from);
+    let mut longest = 0;
+    let mut last = from;
     for time in successes[successes.partition_point(|time| *time < from)..].iter().copied().chain([end]) {
         longest = longest.max(time.min(until).saturating_sub(last));
         last = time;

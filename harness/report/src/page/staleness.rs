@@ -68,7 +68,8 @@ fn fresh_percent(reads: ReadCounts) -> Option<f64> {
 }
 
 fn render_plot(figures: &Staleness) -> Html {
-    let (axes, curves) = (Axes::of(figures), curves(figures));
+    let axes = Axes::of(figures);
+    let curves = curves(figures);
     let caption = "Probability that a read is fresh, by the time since the latest write of its key was acknowledged";
     let height = BOTTOM + ROW_HEIGHT * (curves.len() as u32 + 1) + 8;
     html! {

@@ -207,7 +207,8 @@ fn a_run_without_operations_or_verdicts_has_a_page() {
 fn a_crashed_run_shows_what_never_ended() {
     let report = report();
     let mut open = operation(1, 11, "write", Some("5"), (10, 0));
-    (open.ended, open.outcome) = (None, OperationOutcome::Info);
+    open.ended = None;
+    open.outcome = OperationOutcome::Info;
     let html = render_page(&page(&report, &[operation(0, 1, "read", None, (5, 8)), open]));
     let data = data_of(&html);
     // Process 11 is client 1 after an indeterminate operation.
@@ -219,7 +220,8 @@ fn a_crashed_run_shows_what_never_ended() {
 #[test]
 fn arrows_form_the_cycle_of_a_stale_read() {
     let mut report = report();
-    (report.outcome, report.verdicts) = (Outcome::Violation, vec![violated(&[2, 4])]);
+    report.outcome = Outcome::Violation;
+    report.verdicts = vec![violated(&[2, 4])];
     let operations = [
         operation(0, 1, "write", Some("475"), (10, 30)),
         operation(2, 0, "read", Some("475"), (20, 40)),
@@ -248,7 +250,8 @@ fn explains(operations: &[PageOperation], explanation: &[String], sentences: &[&
     let mut report = report();
     let mut verdict = violated(&operations.iter().map(|operation| operation.index).collect::<Vec<_>>());
     verdict.verdict.explanation = explanation.to_vec();
-    (report.outcome, report.verdicts) = (Outcome::Violation, vec![verdict]);
+    report.outcome = Outcome::Violation;
+    report.verdicts = vec![verdict];
     let text = text_of(&render_page(&page(&report, operations)));
     sentences.iter().for_each(|why| assert!(text.contains(why), "`{why}` is missing:\n{text}"));
 }
@@ -314,7 +317,8 @@ fn only_nonzero_metrics_get_a_chart() {
 
 #[test]
 fn plots_of_thousands_of_nodes_or_of_hours_stay_small() {
-    let (report, operations) = (report(), [operation(0, 0, "read", None, (1, 2))]);
+    let report = report();
+    let operations = [operation(0, 0, "read", None, (1, 2))];
     let html_of = |nodes: u64, seconds: u64| {
         let sample = |second: u64| Sample {
             time: second * 1_000_000_000,
@@ -325,7 +329,8 @@ fn plots_of_thousands_of_nodes_or_of_hours_stay_small() {
         let samples: Vec<Sample> = (1..=seconds).map(sample).collect();
         render_page(&Page { samples: &samples, ..page(&report, &operations) })
     };
-    let (wide, long) = (html_of(3_000, 5), html_of(5, 20_000));
+    let wide = html_of(3_000, 5);
+    let long = html_of(5, 20_000);
     assert!(wide.len() < 200_000 && long.len() < 1_000_000, "{} and {} bytes", wide.len(), long.len());
     assert!(wide.contains("sent by the busiest nodes") && wide.contains("n3000") && !wide.contains("n2000"));
 }
@@ -337,7 +342,8 @@ fn a_green_page_does_not_open_with_a_violation_that_is_allowed() {
         let allowed = JudgedVerdict { expectation: Expectation::Any, outcome: Outcome::AsExpected, ..violated(&[0]) };
         render_page(&page(&RunReport { outcome, verdicts: vec![allowed], ..report() }, &operations))
     };
-    let (green, imported) = (html_of(Outcome::AsExpected), html_of(Outcome::Violation));
+    let green = html_of(Outcome::AsExpected);
+    let imported = html_of(Outcome::Violation);
     assert!(
         green.contains("<details class=\"violation allowed\">") && data_of(&green)["findings"][0]["allowed"] == true
     );
@@ -381,7 +387,8 @@ fn many(count: u64) -> Vec<PageOperation> {
         let mut operation = operation(2 * at, at % 50, f, Some(&value), (began, began + 3_456_789));
         operation.key = format!("k{}", at % 15);
         if at.is_multiple_of(20) {
-            (operation.outcome, operation.error) = (OperationOutcome::Fail, Some("unavailable: 1 of 2".to_owned()));
+            operation.outcome = OperationOutcome::Fail;
+            operation.error = Some("unavailable: 1 of 2".to_owned());
         }
         operation
     };

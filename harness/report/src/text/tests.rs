@@ -176,7 +176,8 @@ fn wordy_example() -> RunReport {
         judged.verdict.explanation = vec![long.clone()];
         judged.verdict.assumptions = vec![long.clone()];
     }
-    (report.notes, report.pending) = (vec![long.clone()], vec![long]);
+    report.notes = vec![long.clone()];
+    report.pending = vec![long];
     report
 }
 
@@ -226,7 +227,8 @@ fn the_replay_command_and_the_directory_stay_on_one_line() {
     let mut report = example();
     report.directory = "a long directory name/".repeat(8);
     report.replay = format!("hearsay run --plan '{}plan.yaml' --sim", report.directory);
-    let (directory, replay) = (&report.directory, &report.replay);
+    let directory = &report.directory;
+    let replay = &report.replay;
     let text = Layout::with_width(80).run(&report, false);
     assert!(text.contains(&format!("\nevidence: {directory}\nreplay: {replay}\n")), "{text}");
     let quiet = format!("verdict: VIOLATION (exit code 1); evidence: {directory}; replay: {replay}\n");

@@ -54,7 +54,8 @@ impl OperationEvent {
             if event.kind == "invoke" {
                 in_flight.insert(event.process.as_u64(), (event.index, event.node.clone()));
             } else if let Some((index, node)) = in_flight.remove(&event.process.as_u64()) {
-                (event.index, event.node) = (index, event.node.take().or(node));
+                event.index = index;
+                event.node = event.node.take().or(node);
             }
             event
         };

@@ -86,7 +86,8 @@ fn fill(
     turns.sort_unstable();
     let chosen: SortedSet<usize> = turns.iter().take(ENTRIES_MAX).map(|(_, (_, position))| *position).collect();
 
-    let (mut entries, mut omitted) = (BTreeMap::new(), Vec::new());
+    let mut entries = BTreeMap::new();
+    let mut omitted = Vec::new();
     for ((_, source), mut share) in shares {
         share.nearest.retain(|(_, position), _| chosen.contains(position));
         if share.total > share.nearest.len() {

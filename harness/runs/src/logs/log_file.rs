@@ -39,7 +39,8 @@ impl LogFile {
         let origin = LogClock::load(run)?.or((!plain_or_compressed(&run.history()).exists()).then_some(0));
 
         let describe = |entry: &fs::DirEntry| {
-            let (name, path) = (entry.file_name().to_string_lossy().strip_suffix(".log")?.to_owned(), entry.path());
+            let name = entry.file_name().to_string_lossy().strip_suffix(".log")?.to_owned();
+            let path = entry.path();
             let is_empty = path.metadata().ok().filter(fs::Metadata::is_file)?.len() == 0;
             let origin = origin.filter(|_| is_simulated || has_usable_times(run, &path));
             Some(LogFile { name, is_empty, path, origin, is_simulated })
@@ -68,7 +69,8 @@ impl LogFile {
 
     /// Returns the lines of the log, and the starts and exits of its process.
     pub(super) fn entries(&self) -> impl Iterator<Item = Result<LogEntry, StoreError>> {
-        let (file, stamps) = (Reopening::buffered(&self.path), self.stamps().peekable());
+        let file = Reopening::buffered(&self.path);
+        let stamps = self.stamps().peekable();
         let mut reader = Reader { log: self, file, stamps, offset: 0, line: 1, time: None };
         iter::from_fn(move || reader.read().transpose())
     }
@@ -118,7 +120,8 @@ impl Reader<'_> {
             && log.has_times()
             && let Some((time, rest)) = split_virtual_time(text)
         {
-            (self.time, text) = (log.run_time(time), rest);
+            self.time = log.run_time(time);
+            text = rest;
         }
 
         let text = if text.contains('\x1b') { visible_text(text) } else { text.to_owned() };

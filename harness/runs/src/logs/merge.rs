@@ -210,7 +210,8 @@ fn role_of<'a>(roles: &'a NodeRoles, source: &str) -> Option<&'a str> {
 
 /// Merges sorted streams. At equal times, the earlier stream comes first.
 fn merge(mut streams: Vec<Stream<'_, LogEntry>>) -> impl Iterator<Item = Result<LogEntry, StoreError>> {
-    let (mut heads, mut to_read) = (BTreeMap::new(), 0..streams.len());
+    let mut heads = BTreeMap::new();
+    let mut to_read = 0..streams.len();
     iter::from_fn(move || {
         for index in to_read.by_ref() {
             match streams[index].next() {

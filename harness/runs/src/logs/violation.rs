@@ -80,7 +80,9 @@ impl Violation {
         finding: Finding<'_>,
     ) -> Result<Violation, StoreError> {
         let logs = LogFile::all(run, report.simulation.is_some())?;
-        let (mut indexes, mut log_entry, mut reported_time) = (SortedSet::new(), None, None);
+        let mut indexes = SortedSet::new();
+        let mut log_entry = None;
+        let mut reported_time = None;
         let mut operations = Vec::new();
         match finding {
             Finding::Exit => log_entry = find_exit(&logs, exited_node(run, report))?,
@@ -88,7 +90,8 @@ impl Violation {
                 log_entry = find_exit(&logs, exited_node(run, report))?;
             }
             Finding::Model(verdict) if verdict.checker == FORBIDDEN_LOGS => {
-                (log_entry, reported_time) = (find_forbidden_line(&logs, verdict)?, first_match_time(verdict));
+                log_entry = find_forbidden_line(&logs, verdict)?;
+                reported_time = first_match_time(verdict);
             }
             Finding::Model(verdict)
                 if let Some(time) = first_match_time(verdict).or(older_difference(verdict)).or(damaged_at(verdict)) =>

@@ -24,7 +24,8 @@ pub(super) fn operations(recording: &Recording, origin: Option<u64>) -> Result<(
     let mut clients = ClientNumbers::default();
     let mut operations = Vec::with_capacity(recorded.all.len());
     for operation in &recorded.all {
-        let (began, ended) = (u64::from(operation.began), operation.ended.map(u64::from));
+        let began = u64::from(operation.began);
+        let ended = operation.ended.map(u64::from);
         let (invoked, ended_at) = if has_times {
             let completed_at = operation.completion.and_then(|record| record.time);
             (operation.invoked_at().unwrap_or(start) - start, completed_at.map(|time| time - start))

@@ -222,7 +222,8 @@ mod tests {
     #[test]
     fn keys_differ_while_the_bytes_of_all_nodes_do_not_cancel_out() {
         let balance = |bytes: [u8; 8]| u64::from_be_bytes(bytes);
-        let (one, other) = (balance([5, 7, 0, 0, 0, 0, 0, 0]), balance([251, 249, 0, 0, 0, 0, 0, 0]));
+        let one = balance([5, 7, 0, 0, 0, 0, 0, 0]);
+        let other = balance([251, 249, 0, 0, 0, 0, 0, 0]);
         let missed = balance([251, 9, 0, 0, 0, 0, 0, 0]);
         let of =
             |time, n1, n2| round(&[line("n1", time, &[("balance_00", n1)]), line("n2", time, &[("balance_00", n2)])]);

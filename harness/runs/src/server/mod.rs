@@ -70,7 +70,8 @@ fn answer<B>(request: &Request<B>, address: SocketAddr, store: &Path) -> HttpRes
             "This server is read-only. It accepts only GET and HEAD requests.\n".to_owned(),
         );
     }
-    let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
+    let path = request.uri().path();
+    let query = request.uri().query().unwrap_or_default();
     match path {
         "/" => match pages::list(store, query) {
             Ok(page) => html_response(page, "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'"),

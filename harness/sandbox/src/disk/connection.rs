@@ -34,7 +34,9 @@ pub(crate) fn mount(mountpoint: &Path, filesystem: impl Filesystem) -> Result<()
     let device = open_device().map_err(|error| {
         DiskError::Unavailable(super::unavailable().map_or_else(|| error.to_string(), |(reason, _)| reason))
     })?;
-    let (fd, uid, gid) = (device.as_raw_fd(), nix::unistd::getuid(), nix::unistd::getgid());
+    let fd = device.as_raw_fd();
+    let uid = nix::unistd::getuid();
+    let gid = nix::unistd::getgid();
     // The last two options let a server switch to another user, subject to the usual permissions.
     let options = format!(
         "fd={fd},rootmode=40755,user_id={uid},group_id={gid},max_read={TRANSFER_MAX},allow_other,default_permissions"

@@ -41,7 +41,8 @@ impl Damage {
             return Vec::new();
         }
         let mut damages: Vec<Damage> = std::iter::repeat_with(|| {
-            let (mut offset, bit) = (random.random_range(0..total), random.random_range(0..8));
+            let mut offset = random.random_range(0..total);
+            let bit = random.random_range(0..8);
             let mut file = 0;
             while offset >= lengths[file] {
                 offset -= lengths[file];

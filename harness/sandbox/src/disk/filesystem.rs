@@ -178,7 +178,8 @@ impl DiskFilesystem {
     }
 
     fn sync(&self, ino: Ino, scope: SyncScope, reply: ReplyEmpty) {
-        let (mut reply, mut has_started) = (Some(reply), false);
+        let mut reply = Some(reply);
+        let mut has_started = false;
         let result = self.intercepted(Operation::Sync, Operand::Inode(ino), || {
             has_started = true;
             let mut state = self.state()?;
@@ -351,7 +352,8 @@ impl Filesystem for DiskFilesystem {
             libc::RENAME_EXCHANGE => RenameMode::Exchange,
             _ => return reply.error(fuser::Errno::EINVAL),
         };
-        let (from, to) = ((parent.0, name), (new_parent.0, new_name));
+        let from = (parent.0, name);
+        let to = (new_parent.0, new_name);
         reply_empty(
             reply,
             self.change(Operation::Rename, Operand::Renamed(from, to), |volume| volume.rename(from, to, mode)),
@@ -364,7 +366,8 @@ impl Filesystem for DiskFilesystem {
     }
 
     fn open(&self, _: &Request, ino: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
-        let (mut reply_flags, is_harness) = (OPEN_FLAGS, flags.0 & WRITEBACK_FLAGS == WRITEBACK_FLAGS);
+        let mut reply_flags = OPEN_FLAGS;
+        let is_harness = flags.0 & WRITEBACK_FLAGS == WRITEBACK_FLAGS;
         reply_flags.set(FopenFlags::FOPEN_NOFLUSH, !is_harness);
 
         let open = || self.with_volume(|volume| Ok(volume.open_with(ino.0, flags.0)));
@@ -474,7 +477,8 @@ impl Filesystem for DiskFilesystem {
             let written = self.write_intercepted(ino.0, offset, data, open_flags.0 & libc::O_DIRECT == 0);
             // O_SYNC includes the bit of O_DSYNC. The ID is 0 for a thread outside the sandbox.
             if written.is_ok() && open_flags.0 & libc::O_DSYNC != 0 && request.pid() != 0 {
-                let (mut writes, end) = (self.synchronous_writes(), offset + data.len() as u64);
+                let mut writes = self.synchronous_writes();
+                let end = offset + data.len() as u64;
                 let bytes = writes.entry((handle.0, request.pid())).or_insert(offset..end);
                 *bytes = bytes.start.min(offset)..bytes.end.max(end);
             }
@@ -536,7 +540,8 @@ impl Filesystem for DiskFilesystem {
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {
         let state = self.shared.lock();
-        let (space, inodes) = (state.volume.space(), state.volume.inodes());
+        let space = state.volume.space();
+        let inodes = state.volume.inodes();
         reply.statfs(space.total, space.free, space.free, inodes.total, inodes.free, PAGE as u32, 255, PAGE as u32);
     }
 

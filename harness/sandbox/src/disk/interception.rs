@@ -43,7 +43,8 @@ impl Names {
     pub(super) fn set_name(&self, ino: Ino, (parent, name): Entry<'_>) {
         let mut all = self.lock();
         let known = all.entry(ino).or_default();
-        (known.parent, known.name) = (parent, name.to_owned());
+        known.parent = parent;
+        known.name = name.to_owned();
     }
 
     pub(super) fn set_previous(&self, ino: Ino, operation: Operation) {

@@ -103,8 +103,10 @@ impl Journal {
     /// Removes the selected records and all records that they depend on, in their original order.
     /// A record depends on the earlier records that change one of the same objects.
     pub(super) fn take_with_dependencies(&mut self, mut select: impl FnMut(&Record) -> bool) -> Vec<Record> {
-        let (mut objects, mut removed_directories) = (SortedSet::new(), SortedSet::new());
-        let (mut moves_directory, mut positions) = (false, SortedSet::new());
+        let mut objects = SortedSet::new();
+        let mut removed_directories = SortedSet::new();
+        let mut moves_directory = false;
+        let mut positions = SortedSet::new();
         for record in self.records.iter().rev() {
             let is_needed = select(record)
                 || (moves_directory && record.moves_directory)

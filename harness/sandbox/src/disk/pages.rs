@@ -166,34 +166,35 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+            #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-        #[test]
-        fn pages_behave_like_a_byte_vector(operations in prop::collection::vec(operation(), 1..20)) {
-            let (mut pages, mut plain) = (Pages::default(), Vec::new());
-            for operation in operations {
-                match operation {
-                    Operation::Write(at, bytes) => {
-                        pages.write(at as u64, &bytes);
-                        plain.resize(plain.len().max(at + bytes.len()), 0);
-                        plain[at..at + bytes.len()].copy_from_slice(&bytes);
+            #[test]
+            fn pages_behave_like_a_byte_vector(operations in prop::collection::vec(operation(), 1..20)) {
+                let mut pages = Pages::default();
+    let mut plain = Vec::new();
+                for operation in operations {
+                    match operation {
+                        Operation::Write(at, bytes) => {
+                            pages.write(at as u64, &bytes);
+                            plain.resize(plain.len().max(at + bytes.len()), 0);
+                            plain[at..at + bytes.len()].copy_from_slice(&bytes);
+                        }
+                        Operation::PunchHole(at, length) => {
+                            pages.punch_hole(&(at as u64..(at + length) as u64));
+                            let end = (at + length).min(plain.len());
+                            plain[at.min(end)..end].fill(0);
+                        }
+                        Operation::SetLength(length) => {
+                            pages.set_length(length as u64);
+                            plain.resize(length, 0);
+                        }
                     }
-                    Operation::PunchHole(at, length) => {
-                        pages.punch_hole(&(at as u64..(at + length) as u64));
-                        let end = (at + length).min(plain.len());
-                        plain[at.min(end)..end].fill(0);
-                    }
-                    Operation::SetLength(length) => {
-                        pages.set_length(length as u64);
-                        plain.resize(length, 0);
-                    }
+                    prop_assert_eq!(&pages.read(0, plain.len() + 1), &plain);
+                    let middle = plain.len() / 3;
+                    prop_assert_eq!(&pages.read(middle as u64, 100)[..], &plain[middle..plain.len().min(middle + 100)]);
+                    prop_assert!(pages.iter().all(|(page, _)| pages.bytes_in(page) > 0));
+                    prop_assert_eq!(pages.allocated().count(), pages.iter().count() as u64);
                 }
-                prop_assert_eq!(&pages.read(0, plain.len() + 1), &plain);
-                let middle = plain.len() / 3;
-                prop_assert_eq!(&pages.read(middle as u64, 100)[..], &plain[middle..plain.len().min(middle + 100)]);
-                prop_assert!(pages.iter().all(|(page, _)| pages.bytes_in(page) > 0));
-                prop_assert_eq!(pages.allocated().count(), pages.iter().count() as u64);
             }
         }
-    }
 }

@@ -55,7 +55,8 @@ impl Inode {
 
     /// Updates the timestamps after a change of the contents.
     pub(super) fn touch(&mut self, time: SystemTime) {
-        (self.attributes.modified, self.changed) = (time, time);
+        self.attributes.modified = time;
+        self.changed = time;
     }
 }
 
@@ -152,7 +153,8 @@ impl Tree {
 
     /// Returns the contents of the regular files that have a name.
     pub(super) fn files_by_path(&self) -> BTreeMap<PathBuf, &Pages> {
-        let (mut files, mut directories) = (BTreeMap::new(), vec![(ROOT, PathBuf::new())]);
+        let mut files = BTreeMap::new();
+        let mut directories = vec![(ROOT, PathBuf::new())];
         while let Some((directory, path)) = directories.pop() {
             for (name, &ino) in self.directory(directory).into_iter().flat_map(|directory| &directory.entries) {
                 match self.file(ino) {

@@ -151,7 +151,8 @@ async fn read_in_rounds<C: Client>(
     }
     select(pin!(deadline.until_used(deadline.limit)), pin!(settle)).await;
 
-    let (load, readers) = (Load::from_plan(plan), final_readers(plan, &needed_keys(plan, history).await?));
+    let load = Load::from_plan(plan);
+    let readers = final_readers(plan, &needed_keys(plan, history).await?);
     let is_scanned = plan.abilities().lists_entries;
     let rounds = if is_scanned { 1 } else { ROUNDS_MAX };
     let keys_max = readers.iter().map(|reader| reader.keys.len() as u64).max().unwrap_or(0);
@@ -213,8 +214,10 @@ async fn read_keys<C: Client>(
     timeout: Duration,
     deadline: &Deadline<'_>,
 ) -> anyhow::Result<Round> {
-    let (mut answered, mut failed) = (BTreeSet::new(), BTreeSet::new());
-    let (mut last_success, mut late_budget) = (Instant::now(), timeout * LATE_TIMEOUTS_MAX);
+    let mut answered = BTreeSet::new();
+    let mut failed = BTreeSet::new();
+    let mut last_success = Instant::now();
+    let mut late_budget = timeout * LATE_TIMEOUTS_MAX;
 
     // Every read is due since the start of the run, so the client never waits.
     while let Next::Start((invocation, call)) = client.next(history.now()) {

@@ -50,7 +50,8 @@ impl Iptables {
         let mut failure = FirewallError::Missing("iptables-restore");
         for (restore, save) in PROGRAMS {
             let (Some(restore), Some(save)) = (find_program(restore), find_program(save)) else { continue };
-            let (active, counted_before) = (BTreeSet::new(), BTreeMap::new());
+            let active = BTreeSet::new();
+            let counted_before = BTreeMap::new();
             let firewall = Iptables { restore, save, active, filters: String::new(), counted_before, pairs_max };
             match firewall.replace(&BTreeSet::new(), "").and_then(|()| firewall.read()) {
                 Ok(_) => return Ok(firewall),

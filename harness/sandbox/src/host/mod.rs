@@ -166,7 +166,8 @@ impl Host {
 
     /// Moves the calling thread into the namespaces of this machine.
     fn enter(&mut self, disk: &DiskPlace, command: &mut Command) -> io::Result<()> {
-        let (directory, name) = (self.directory(), self.name.clone());
+        let directory = self.directory();
+        let name = self.name.clone();
         let temporary_files = directory.join("temporary");
         match &self.ipc_namespace {
             Some(namespace) => {

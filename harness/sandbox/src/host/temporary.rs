@@ -110,7 +110,8 @@ impl Directory {
 
     /// Makes one file, directory or symbolic link of the host visible at its usual path.
     fn share(&self, relative: &Path) -> io::Result<()> {
-        let (source, target) = (descriptor_path(&self.original).join(relative), self.path.join(relative));
+        let source = descriptor_path(&self.original).join(relative);
+        let target = self.path.join(relative);
         let kind = fs::symlink_metadata(&source)?.file_type();
         if fs::symlink_metadata(&target).is_err() {
             fs::create_dir_all(if kind.is_dir() { &target } else { target.parent().unwrap_or(&self.path) })?;

@@ -17,7 +17,9 @@ const LINKS_MAX: usize = 40;
 /// is below `root`, contains no symbolic link there, and need not exist.
 pub(crate) fn resolve(root: &Path, path: &Path) -> io::Result<PathBuf> {
     let reversed = |path: &Path| path.iter().rev().map(OsString::from).collect::<Vec<_>>();
-    let (mut remaining, mut resolved, mut links) = (reversed(path), PathBuf::new(), 0);
+    let mut remaining = reversed(path);
+    let mut resolved = PathBuf::new();
+    let mut links = 0;
     while let Some(name) = remaining.pop() {
         match name.to_str() {
             Some("/") => resolved.clear(),

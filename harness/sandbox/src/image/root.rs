@@ -273,7 +273,9 @@ impl ImageRoot {
         [upper, &work, target].into_iter().try_for_each(fs::create_dir_all)?;
         // The path of the cache may contain commas or colons, which separate mount options.
         let lower = open_path(lower, OFlag::O_DIRECTORY).map_err(context(lower.display()))?;
-        let (lower_path, upper, work) = (descriptor_path(&lower), upper.display(), work.display());
+        let lower_path = descriptor_path(&lower);
+        let upper = upper.display();
+        let work = work.display();
         let layers = format!("lowerdir={},upperdir={upper},workdir={work},index=off", lower_path.display());
         let mount_with = |options: &str| {
             let options = format!("{layers}{options}");

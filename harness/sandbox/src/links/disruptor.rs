@@ -61,7 +61,8 @@ pub(super) struct Disruptor {
 
 impl Disruptor {
     pub(super) fn new(pairs: SortedSet<AddressPair>, disruption: Disruption, rng: ChaCha12Rng) -> Disruptor {
-        let (connections, outbox) = (SortedMap::new(), Vec::new());
+        let connections = SortedMap::new();
+        let outbox = Vec::new();
         Disruptor {
             pairs,
             disruption,

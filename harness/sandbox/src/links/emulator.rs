@@ -149,9 +149,11 @@ impl Emulator {
             paused: SortedSet::new(),
             exit_reason: None,
         };
-        let (state, shutdown) = (Arc::new(Mutex::new(state)), Arc::new(AtomicBool::new(false)));
+        let state = Arc::new(Mutex::new(state));
+        let shutdown = Arc::new(AtomicBool::new(false));
         let thread = {
-            let (state, shutdown) = (Arc::clone(&state), Arc::clone(&shutdown));
+            let state = Arc::clone(&state);
+            let shutdown = Arc::clone(&shutdown);
             let emulate = move || {
                 let ended = run_emulator(&tun, &state, &shutdown);
                 let reason = ended.err().map_or_else(|| "it was shut down".to_owned(), |error| error.to_string());

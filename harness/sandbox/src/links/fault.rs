@@ -195,7 +195,8 @@ impl BadLinks {
         self.emulator.disrupt(self.seed, &evidence.fault, pairs, disruption)?;
 
         // The emulator sees every connection that is opened from now on, so the list misses none.
-        let (servers, network) = (BTreeSet::from_iter(pairs.iter().map(|(server, _)| *server)), &self.network);
+        let servers = BTreeSet::from_iter(pairs.iter().map(|(server, _)| *server));
+        let network = &self.network;
         let accepted: std::io::Result<Vec<_>> = std::thread::scope(|scope| {
             let list = |server| scope.spawn(move || network.in_namespace(server, accepted_connections));
             let threads = Vec::from_iter(servers.into_iter().map(list));
@@ -222,7 +223,8 @@ impl BadLinks {
     /// Ends the disruption that `evidence` names. It is healed once its resets are sent and its routes are gone.
     /// The routes of dropped connections stay.
     pub(crate) fn end_disruption(&mut self, evidence: &mut Evidence) -> Result<(), LinkError> {
-        let (began, fault) = (Instant::now(), evidence.fault.clone());
+        let began = Instant::now();
+        let fault = evidence.fault.clone();
         self.emulator.with_disruptor(&fault, |disruptor| disruptor.finish(evidence));
         // On the direct route, the retransmission of a lost reply could overtake its reset.
         let drained = self.emulator.drained_within(RESETS_SENT_WITHIN);

@@ -58,7 +58,8 @@ impl Probes {
                 self.sockets.insert(end, socket);
             }
         }
-        let (source, destination) = (&self.sockets[&from], &self.sockets[&to]);
+        let source = &self.sockets[&from];
+        let destination = &self.sockets[&to];
         self.sent += 1;
         let packet = self.sent.to_be_bytes();
         let address = destination.local_addr()?;

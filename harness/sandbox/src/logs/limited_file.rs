@@ -39,7 +39,8 @@ pub(super) struct LimitedFile {
 impl LimitedFile {
     /// Continues a file, which must be open for appending unless it is only read.
     pub(super) fn new(file: File, head_bytes_max: u64) -> io::Result<LimitedFile> {
-        let (head_end, passages) = (file.metadata()?.len(), SortedMap::new());
+        let head_end = file.metadata()?.len();
+        let passages = SortedMap::new();
         Ok(LimitedFile {
             file,
             head_bytes_max,
@@ -71,7 +72,8 @@ impl LimitedFile {
         move |position| {
             let mut offset = self.head_end;
             for (notice, start, bytes) in &parts {
-                let (within, length) = (position.saturating_sub(*start), bytes.len() as u64);
+                let within = position.saturating_sub(*start);
+                let length = bytes.len() as u64;
                 offset += notice.len() as u64 + within.min(length);
                 if within < length {
                     break;
@@ -86,7 +88,8 @@ impl LimitedFile {
         if end <= self.head_bytes_max && self.error.is_none() {
             self.error = self.file.write_all(bytes).err();
             if self.error.is_none() {
-                (self.head_end, self.tail_start) = (end, end);
+                self.head_end = end;
+                self.tail_start = end;
                 return;
             }
         }
@@ -140,7 +143,8 @@ impl LimitedFile {
     }
 
     fn passage_at(&self, index: usize) -> Passage {
-        let (from, to) = (self.line_start(index), self.line_start(index + PASSAGE_BYTES.1));
+        let from = self.line_start(index);
+        let to = self.line_start(index + PASSAGE_BYTES.1);
         (self.tail_start + from as u64, self.tail[from..to].to_vec())
     }
 
@@ -163,9 +167,11 @@ impl LimitedFile {
         let mut parts: Vec<_> = passages.chain([(self.tail_start, &self.tail)]).collect();
         parts.order_by_key(|(start, _)| *start);
 
-        let (mut output, mut next) = (Vec::new(), self.head_end.max(range.start));
+        let mut output = Vec::new();
+        let mut next = self.head_end.max(range.start);
         for (start, bytes) in parts {
-            let (from, to) = (start.max(next), range.end.min(start + bytes.len() as u64));
+            let from = start.max(next);
+            let to = range.end.min(start + bytes.len() as u64);
             if from >= to {
                 continue;
             }

@@ -54,7 +54,8 @@ impl Log {
         let (reader, writer) = io::pipe()?;
         fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
 
-        let (redactor, times) = (Redactor::new(&Password::all_in_use()), Times::open(path));
+        let redactor = Redactor::new(&Password::all_in_use());
+        let times = Times::open(path);
         let state = State { followers: SortedMap::new(), redactor, file, times, is_within_line: false, events: None };
         Ok(Log { reader, writer, state: Mutex::new(state), gate: OnceLock::new(), on_write: OnceLock::new() })
     }
@@ -148,7 +149,8 @@ impl Log {
         let events = events.map_or(0, |text| text.lines().count());
 
         // The bound keeps a process that never stops writing from holding up the other logs.
-        let (mut chunk, mut total) = ([0; CHUNK_BYTES], 0);
+        let mut chunk = [0; CHUNK_BYTES];
+        let mut total = 0;
         while total < PIPE_BYTES
             && let Ok(count @ 1..) = (&self.reader).read(&mut chunk)
         {

@@ -43,7 +43,8 @@ impl Redactor {
         }
         matches.sort_unstable();
 
-        let (mut output, mut consumed) = (Vec::new(), 0);
+        let mut output = Vec::new();
+        let mut consumed = 0;
         for (from, to) in matches {
             if from >= consumed {
                 output.extend_from_slice(&self.held[consumed..from]);

@@ -77,7 +77,8 @@ pub(crate) fn record_event(log: &Path, time: Instant, event: ProcessEvent) {
 
 /// Returns a log, and opens it if necessary.
 pub(crate) fn open(path: &Path) -> io::Result<Arc<Log>> {
-    let (path, mut registry) = (absolute(path)?, registry());
+    let path = absolute(path)?;
+    let mut registry = registry();
     if let Some(log) = registry.logs.get(&path) {
         return Ok(Arc::clone(log));
     }

@@ -49,9 +49,11 @@ fn a_long_log_keeps_its_head_its_tail_and_its_crash_messages() {
 fn the_lines_that_survive_the_size_limit_keep_their_times() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("n1.log");
-    let (mut log, mut times) = (LimitedFile::new(File::create(&path).unwrap(), 1_000).unwrap(), Times::open(&path));
+    let mut log = LimitedFile::new(File::create(&path).unwrap(), 1_000).unwrap();
+    let mut times = Times::open(&path);
     for number in 0..20_000 {
-        let (time, word) = (number * 1_000_000, if number == 3_000 { "panic: " } else { "" });
+        let time = number * 1_000_000;
+        let word = if number == 3_000 { "panic: " } else { "" };
         times.stamp(&log, time, None);
         log.append(format!("{time} {word:300}\n").as_bytes());
     }

@@ -134,12 +134,15 @@ impl MachineTools<'_> {
 
         // Restore the power even if the kill failed.
         cuts.resize_with(disks.len(), Default::default);
-        let (mut all, mut syncs_held, mut held_for) = (Loss::default(), 0, Duration::ZERO);
+        let mut all = Loss::default();
+        let mut syncs_held = 0;
+        let mut held_for = Duration::ZERO;
         for ((node, disk), cut) in disks.iter().zip(cuts) {
             self.nodes.record_power_cut(*node);
             let loss = disk.restore(torn.map(|seed| seed ^ u64::from(node.0) << 32));
             let Loss { files, bytes_lost, bytes_kept, changes_lost, changes_kept } = loss;
-            (syncs_held, held_for) = (syncs_held + cut.syncs_held, held_for.max(cut.held_for));
+            syncs_held += cut.syncs_held;
+            held_for = held_for.max(cut.held_for);
             all = all.and(loss);
 
             evidence.number(format!("{node}_bytes_lost"), bytes_lost);

@@ -85,7 +85,8 @@ impl Nodes {
 /// Ends a wrapper script that `signal` kills, before its server gets the signal. The dying script could
 /// otherwise still reap the server and discard its status.
 pub(super) fn stop_wrapper(pid: u32, signal: Signal) {
-    let (leader, began) = (Pid::from_raw(pid as i32), Instant::now());
+    let leader = Pid::from_raw(pid as i32);
+    let began = Instant::now();
     if !process_state::is_wrapper_killed_by(pid, signal) || kill(leader, signal).is_err() {
         return;
     }
@@ -98,7 +99,8 @@ pub(super) fn stop_wrapper(pid: u32, signal: Signal) {
 
 /// Reaps the inherited members of a killed process group, and returns their statuses.
 pub(super) fn reap_orphans(group: u32) -> Vec<ExitStatus> {
-    let (began, mut statuses) = (Instant::now(), Vec::new());
+    let began = Instant::now();
+    let mut statuses = Vec::new();
     while began.elapsed() < SIGNAL_TIMEOUT {
         match waitpid(Pid::from_raw(-(group as i32)), Some(WaitPidFlag::WNOHANG)) {
             Ok(WaitStatus::Exited(_, code)) => statuses.push(ExitStatus::from_raw(code << 8)),

@@ -76,12 +76,15 @@ pub(super) struct Supervisor {
 impl Supervisor {
     pub(super) fn on_start(&mut self) {
         self.restarts += u64::from(self.is_waiting);
-        (self.started, self.is_waiting, self.held_by) = (Instant::now(), false, None);
+        self.started = Instant::now();
+        self.is_waiting = false;
+        self.held_by = None;
     }
 
     /// Cancels a pending restart, and prevents another one until the next start.
     pub(super) fn hold(&mut self, signal: Signal) {
-        (self.is_waiting, self.held_by) = (false, Some(signal));
+        self.is_waiting = false;
+        self.held_by = Some(signal);
     }
 
     /// Returns whether an exit is expected, and schedules the restart. `is_fatal` means a fatal signal.
@@ -174,7 +177,9 @@ impl Nodes {
     /// part of the readiness check of the nodes that serve clients.
     pub fn supervise(&self, subject: &Subject, has_reads: bool) {
         for (&node, slot) in self.shared.lock().iter_mut() {
-            let (policy, is_job, role) = (subject.restart_policy(node), subject.is_job(node), subject.role_of(node));
+            let policy = subject.restart_policy(node);
+            let is_job = subject.is_job(node);
+            let role = subject.role_of(node);
             slot.supervisor = (is_job || policy != RestartPolicy::No).then(|| Supervisor {
                 policy,
                 role: role.map(|(name, _)| name.to_owned()),
@@ -230,7 +235,8 @@ impl Nodes {
     pub(crate) fn begin_stage(&self, stage: Stage) {
         for supervisor in self.shared.lock().values_mut().flat_map(|slot| &mut slot.supervisor) {
             if stage != Stage::Recovered || supervisor.stage == Stage::Faults {
-                (supervisor.stage, supervisor.exits_in_stage) = (stage, 0);
+                supervisor.stage = stage;
+                supervisor.exits_in_stage = 0;
             }
         }
     }

@@ -91,7 +91,8 @@ impl StatusFile {
         self.lines_read += lines.len();
         let parse = |(index, line): (usize, &str)| {
             let (status, name) = line.split_once(' ')?;
-            let (status, name) = (status.parse().ok()?, name.to_owned());
+            let status = status.parse().ok()?;
+            let name = name.to_owned();
             let log_end = logs::open(log).ok().and_then(|log| log.position_of_event(index));
             let log_range = log_start..log_end.unwrap_or(u64::MAX);
             Some(SidecarFailure { is_allowed, node, name, status, log: log.to_owned(), log_range })

@@ -86,8 +86,14 @@ impl Line {
     /// Sets the event's position in the history and its time in nanoseconds.
     pub(super) fn stamp(&mut self, index: u64, time: u64) {
         match self {
-            Line::Event(event) => (event.index, event.time) = (index, time),
-            Line::Record(record) => (record.index, record.time) = (index, Some(time)),
+            Line::Event(event) => {
+                event.index = index;
+                event.time = time;
+            }
+            Line::Record(record) => {
+                record.index = index;
+                record.time = Some(time);
+            }
         }
     }
 

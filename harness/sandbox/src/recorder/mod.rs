@@ -188,7 +188,8 @@ impl Recorder {
     pub fn record(&self, event: impl Into<Line>) -> Result<u64, RecorderError> {
         let mut event = event.into();
         let shared = &*self.shared;
-        let (kind, acknowledges) = (event.kind(), event.acknowledges());
+        let kind = event.kind();
+        let acknowledges = event.acknowledges();
         let mut buffer = shared.lock();
         if let Some(error) = &buffer.failure {
             return Err(error.clone());

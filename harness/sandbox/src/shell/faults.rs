@@ -50,7 +50,9 @@ impl<'a> Faults<'a> {
         match &request {
             Request::Inject { kind, arguments, .. } => {
                 let planned = self.generate(kind, arguments).await?;
-                if let (Some(age_ms), Some(node)) = (planned.fault.backup_age_ms(), planned.fault.only_node()) {
+                if let Some(age_ms) = planned.fault.backup_age_ms()
+                    && let Some(node) = planned.fault.only_node()
+                {
                     self.machine.back_up_disk(&planned.id, node).await?;
                     if timeout(Duration::from_millis(age_ms), &mut abandoned).await.is_ok() {
                         return Ok(());
@@ -128,7 +130,8 @@ impl<'a> Faults<'a> {
     }
 
     async fn inject(&mut self, planned: PlannedFault, reply: &mut Reply) -> Result<(), Failure> {
-        let (PlannedFault { id, fault, .. }, injector) = (&planned, &self.probe.injector);
+        let PlannedFault { id, fault, .. } = &planned;
+        let injector = &self.probe.injector;
         self.injections += 1;
         let mut evidence = injector.inject_fault(self.machine, id, fault).await.inspect_err(|_| injector.forget(id))?;
         if let Some(reason) = &evidence.left_out {
@@ -225,7 +228,8 @@ impl<'a> Faults<'a> {
             ));
         }
 
-        let (began, present) = (Instant::now(), self.probe.present());
+        let began = Instant::now();
+        let present = self.probe.present();
         while began.elapsed() < LEADER_TIMEOUT {
             match self.machine.leader().await {
                 Some(leader) if present.contains(&leader) && self.machine.runs(leader) => return Ok(leader),
@@ -239,7 +243,8 @@ impl<'a> Faults<'a> {
     }
 
     fn node_state(&self, node: NodeId) -> NodeState {
-        let (active, pid) = (self.probe.active(), self.nodes.pid(node));
+        let active = self.probe.active();
+        let pid = self.nodes.pid(node);
         let state = match pid {
             Some(_) if active.paused.contains(&node) => "paused",
             Some(_) => "running",

@@ -48,7 +48,8 @@ pub async fn serve(
     on_ready: impl FnOnce(),
     warn: impl Fn(&str),
 ) -> anyhow::Result<Infallible> {
-    let (nodes, network) = (system.nodes(), system.network());
+    let nodes = system.nodes();
+    let network = system.network();
     let firewall = firewall.open(pairs_max(nodes.all().len())).context("cannot use the firewall")?;
     let machine = machine_for(plan, &system, firewall).with_links(BadLinks::for_plan(Arc::clone(network), plan)?);
     let probe = ClusterProbe::from_plan(plan, &machine, poll_interval(nodes.all().len()));
@@ -112,7 +113,8 @@ async fn respond(mut stream: UnixStream, faults: &mut Faults<'_>) -> io::Result<
 }
 
 async fn report_exits(nodes: &Nodes, mut deaths: Receiver<NodeDied>, warn: impl Fn(&str)) -> Infallible {
-    let (mut reported, mut reported_restarts) = (Vec::new(), Vec::new());
+    let mut reported = Vec::new();
+    let mut reported_restarts = Vec::new();
     loop {
         tokio::select! {
             Some(died) = deaths.recv() => warn(&describe_exit(nodes, &died)),

@@ -43,7 +43,8 @@ const SIGNAL_BASE: u8 = 128;
 /// # Errors
 /// Returns an error if the sandbox cannot be created or entered.
 pub fn supervise(command: Command, job_control: bool, report: impl FnOnce(&str)) -> anyhow::Result<u8> {
-    let (terminal, original_mask) = (Terminal::open(), SigSet::thread_get_mask()?);
+    let terminal = Terminal::open();
+    let original_mask = SigSet::thread_get_mask()?;
     let init = Init::with_harness()?;
     let watched = init.signals | Signal::SIGQUIT;
     watched.thread_block()?;
@@ -112,7 +113,8 @@ impl Supervisor<'_> {
 
     /// Forwards signals to the command until it exits. The kernel kills it if the harness fails.
     fn wait_for(&mut self, mut child: Child, session: &Session) -> anyhow::Result<u8> {
-        let (pid, mut deadline) = (Pid::from_raw(child.id() as i32), None);
+        let pid = Pid::from_raw(child.id() as i32);
+        let mut deadline = None;
         let is_interactive = self.lent_terminal.is_some_and(|terminal| terminal.lend_to(&child).is_ok());
 
         loop {

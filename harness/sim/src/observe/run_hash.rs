@@ -49,7 +49,8 @@ impl std::fmt::Debug for RunHash {
 impl RunHash {
     pub(crate) fn new(watch: Watch) -> RunHash {
         let buffer = Vec::with_capacity(2 * BUFFER_BYTES);
-        let (trace, events) = (watch.tape.map(Box::new), watch.events.map(Box::new));
+        let trace = watch.tape.map(Box::new);
+        let events = watch.events.map(Box::new);
         RunHash { hasher: XxHash3_128::new(), buffer, trace, events, at: (0, 0) }
     }
 

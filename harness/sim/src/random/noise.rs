@@ -84,7 +84,8 @@ mod tests {
 
     #[test]
     fn the_numbers_at_a_time_do_not_depend_on_earlier_use() {
-        let (mut idle, mut busy) = (noise(7), noise(7));
+        let mut idle = noise(7);
+        let mut busy = noise(7);
         for moment in 0..100 {
             busy.at(moment).next_u64();
             busy.at(moment).next_u64();

@@ -113,7 +113,8 @@ impl Clients {
         mut keys: Option<BTreeSet<String>>,
     ) {
         let slots: Vec<u32> = slots.into_iter().map(|slot| slot.try_into().expect("a slot fits in a u32")).collect();
-        let (client, sessions) = (slots[0], Sessions::new(slots.len()));
+        let client = slots[0];
+        let sessions = Sessions::new(slots.len());
         for (index, &slot) in slots.iter().enumerate() {
             let mut process = ClientProcess::new(u64::from(slot), slot_count, settings, VecDeque::new());
             if keys.is_none() {
@@ -243,7 +244,8 @@ impl Clients {
             world.wire.detours.insert(slot, session.process.schedule().detour_ns());
         }
         self.calls += 1;
-        let (number, began) = (self.calls, world.now());
+        let number = self.calls;
+        let began = world.now();
         world.hash.trace(|trace| trace.call(began, number, slot, node));
         inspect(world.inspector.as_ref(), |inspector| inspector.invoked(now, slot, &request));
 
@@ -299,7 +301,9 @@ impl Clients {
     /// Fails a call whose connection was not established in time.
     pub(crate) fn connect_timeout(&mut self, world: &mut World, recording: &mut Recording, slot: u32, number: u64) {
         let Some(call) = self.open_call(slot, number).filter(|call| call.unsent.is_some()) else { return };
-        let (connection, node, waited) = (call.connection, call.node, (world.now() - call.began) / 1_000_000);
+        let connection = call.connection;
+        let node = call.node;
+        let waited = (world.now() - call.began) / 1_000_000;
         world.close(connection, Side::Dialler, false);
         let reason = format!("not sent: no connection to {node}: no answer within {waited} ms");
         self.complete(world, recording, slot, Err(CallError::NotSent(reason)));
@@ -309,7 +313,8 @@ impl Clients {
     pub(crate) fn call_timeout(&mut self, world: &mut World, recording: &mut Recording, slot: u32, number: u64) {
         let timeout_ms = self.timeout / 1_000_000;
         let Some(call) = self.open_call(slot, number) else { return };
-        let (connection, node) = (call.connection, call.node);
+        let connection = call.connection;
+        let node = call.node;
         // The next request starts with a fresh handshake, as with real clients.
         if let Some(session) = self.sessions.get_mut(&slot) {
             session.connections.remove(&node);

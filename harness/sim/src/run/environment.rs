@@ -188,7 +188,8 @@ impl TaskWake for Woken {
 impl<'a> Simulation<'a> {
     /// Creates the environment for a world whose nodes have been started.
     pub(crate) fn new(plan: &'a Plan, world: World) -> Simulation<'a> {
-        let (load, failover) = (Load::from_plan(plan), Failover::from_plan(plan));
+        let load = Load::from_plan(plan);
+        let failover = Failover::from_plan(plan);
         let timeout_ms = u64::try_from(load.timeout().as_millis()).unwrap_or(u64::MAX);
         let pace = Pace::new(plan);
         let state = State {

@@ -222,7 +222,8 @@ impl Primitives for Simulation<'_> {
             if target.starts != since.process || !target.exists() {
                 return None;
             }
-            let (handled, waiting) = (target.handled - since.used, target.waiting.len());
+            let handled = target.handled - since.used;
+            let waiting = target.waiting.len();
             evidence.number(format!("{node}_handled_while_paused"), handled);
             evidence.number(format!("{node}_waiting"), waiting as u64);
             evidence.say(format!("{node} handled {handled} inputs while it was paused; {waiting} events are queued."));
@@ -356,7 +357,8 @@ impl Primitives for Simulation<'_> {
             nodes.iter().fold(Syncs::default(), |total, &node| {
                 let now = world.now();
                 let target = &mut world.nodes[node_index(node)];
-                (target.disk_mode, target.disk_mode_since) = (mode, now);
+                target.disk_mode = mode;
+                target.disk_mode_since = now;
                 let syncs = std::mem::take(&mut target.syncs);
                 world.end_stalled_sync(node);
                 total.and(syncs)
@@ -383,11 +385,14 @@ impl Primitives for Simulation<'_> {
     /// survive.
     /// Returns whether all nodes had a process and at least one batch was unsynced.
     async fn cut_power(&self, evidence: &mut Evidence, nodes: &[NodeId], torn: Option<u64>) -> HarnessResult<bool> {
-        let (mut killed, mut kept, mut lost) = (!nodes.is_empty(), 0, 0);
+        let mut killed = !nodes.is_empty();
+        let mut kept = 0;
+        let mut lost = 0;
         for &node in nodes {
             match self.world(|world| world.cut_power(node, torn)) {
                 Some(loss) => {
-                    (kept, lost) = (kept + loss.kept, lost + loss.lost);
+                    kept += loss.kept;
+                    lost += loss.lost;
                     evidence.number(format!("{node}_batches_kept"), loss.kept);
                     evidence.number(format!("{node}_batches_lost"), loss.lost);
                     evidence.say(format!(

@@ -184,7 +184,8 @@ fn collect_results(state: State, mut facts: Facts, mut ran: RunOutcome) -> Simul
     }
 
     let observed = ran.observed(recording.time(world.now()));
-    let (events, virtual_ns) = (world.events(), world.now());
+    let events = world.events();
+    let virtual_ns = world.now();
     let workload_began = virtual_ns - recording.time(virtual_ns);
     let logs = format_logs(&world.log, world.log_lines_omitted);
     // `marks` are the counts of the coverage probes.

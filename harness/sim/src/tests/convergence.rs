@@ -87,7 +87,8 @@ fn replicas_and_final_reads_have_the_newest_version_under_any_skew() {
 
     let revert = |case: &mut Case| {
         // With a fault that spans the run, only the versions order the writes.
-        (case.faults[0].from, case.faults[0].to) = (0, case.phases.last().unwrap().to);
+        case.faults[0].from = 0;
+        case.faults[0].to = case.phases.last().unwrap().to;
         let (entries, old) = copies(case);
         entries.into_iter().for_each(|entry| entry.value = Some(old));
     };

@@ -65,7 +65,8 @@ fn a_node_retires_right_after_its_restart() {
     let Fault::Retire { node, .. } = retire.fault else { panic!("{retire:?}") };
     let Fault::Crash { nodes, .. } = &mut crash.fault else { panic!("{crash:?}") };
     *nodes = vec![node];
-    (crash.at_ms, retire.at_ms) = (2_500, 3_501);
+    crash.at_ms = 2_500;
+    retire.at_ms = 3_501;
     passes(&plan);
 }
 
@@ -177,7 +178,8 @@ fn a_partition_inside_a_crash_is_not_planned_but_probes_confirm_it() {
     assert!(!render(&passes(&plan)).contains("probes dropped"));
 
     let first = |kind| plan.faults.iter().find(|planned| planned.fault.kind() == kind).unwrap().clone();
-    let (crash, mut partition) = (first("crash"), first("partition"));
+    let crash = first("crash");
+    let mut partition = first("partition");
     partition.at_ms = crash.at_ms + 1_000;
     plan.faults = vec![crash, partition];
     assert!(passes(&plan).notes.concat().contains("dropped only probes"));
@@ -199,7 +201,8 @@ fn a_link_fault_is_not_planned_inside_a_crash_of_all_nodes() {
 fn a_retirement_is_verified_after_the_nodes_have_restarted() {
     let mut plan = plan("nodes: 4", REGISTER, (8, "kinds: [retire: {for: 3s}]"), 1);
     let mut crash = plan.faults[0].clone();
-    (crash.id, crash.at_ms) = ("f2".to_owned(), crash.at_ms + 2_000);
+    crash.id = "f2".to_owned();
+    crash.at_ms += 2_000;
     crash.fault = Fault::Crash { nodes: hearsay_plan::members_at_end(&plan) };
     plan.faults.push(crash);
     passes(&plan);

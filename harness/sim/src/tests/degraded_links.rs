@@ -133,7 +133,8 @@ fn a_bandwidth_limit_delays_bulk_frames_but_not_control_frames() {
 #[test]
 fn handshakes_get_through_a_link_that_loses_half_of_everything() {
     let mut world = settled(1, lossless());
-    let (client, node) = (Endpoint::Clients, Endpoint::Node(n(1)));
+    let client = Endpoint::Clients;
+    let node = Endpoint::Node(n(1));
     let lossy = LinkConditions { loss_per_million: 500_000, duplicate_per_million: 500_000, ..Default::default() };
     world.wire.degraded.impair(1, "f1", &[(client, node), (node, client)], lossy);
     for slot in 0..50 {

@@ -22,7 +22,8 @@ fn write(world: &mut World, to: u16, keys: std::ops::Range<u16>) {
 
 #[test]
 fn a_power_cut_loses_unsynced_batches_that_survive_a_crash() {
-    let (mut survived, mut lost) = (0, 0);
+    let mut survived = 0;
+    let mut lost = 0;
     for (seed, torn, crash) in (0..20).flat_map(|seed| [(seed, false, true), (seed, false, false), (seed, true, false)])
     {
         let mut world = settled(1, Settings::default());

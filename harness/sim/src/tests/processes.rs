@@ -88,7 +88,8 @@ fn a_power_cut_loses_what_was_not_synced_and_nothing_else() {
         while !matches!(world.next_client_event(), Some(ClientEvent::Connected { .. })) {
             world.step();
         }
-        let (key, value) = (Key(key.as_bytes().to_vec()), encode_value(1));
+        let key = Key(key.as_bytes().to_vec());
+        let value = encode_value(1);
         world.send_request(connection, 1, ClientRequest::Put { key, value, level: Level::One });
     };
     let answers = |world: &mut World| {
@@ -119,8 +120,8 @@ fn a_power_cut_loses_what_was_not_synced_and_nothing_else() {
 fn a_node_crashed_by_two_faults_restarts_when_both_are_healed() {
     let mut world = settled(3, Settings::default());
     let mut faults = Faults::new();
-    let (one, both) =
-        (fault("f1", Fault::Crash { nodes: vec![n(1)] }), fault("f2", Fault::Crash { nodes: vec![n(1), n(2)] }));
+    let one = fault("f1", Fault::Crash { nodes: vec![n(1)] });
+    let both = fault("f2", Fault::Crash { nodes: vec![n(1), n(2)] });
     assert_eq!(faults.inject(&mut world, &one).bit, Some(true));
     let second = faults.inject(&mut world, &both);
     assert_eq!(second.bit, Some(false), "n1 was down already: {second:?}");
@@ -140,7 +141,8 @@ fn active_partitions_combine_and_one_without_traffic_is_probed() {
         let shape = hearsay_plan::PartitionShape::Halves;
         fault(id, Fault::Partition { shape, blocked: pairs.to_vec() })
     };
-    let (first, second) = (cut("f1", &[pair(1, 2)]), cut("f2", &[pair(1, 2), pair(2, 1)]));
+    let first = cut("f1", &[pair(1, 2)]);
+    let second = cut("f2", &[pair(1, 2), pair(2, 1)]);
     faults.inject(&mut world, &first);
     faults.inject(&mut world, &second);
     let healed = faults.heal(&mut world, &second);
@@ -249,7 +251,8 @@ fn a_client_distinguishes_unsent_from_indeterminate_requests() {
 
 #[test]
 fn a_pause_takes_effect_on_a_process_that_is_starting() {
-    let (mut world, mut faults) = (settled(3, Settings::default()), Faults::new());
+    let mut world = settled(3, Settings::default());
+    let mut faults = Faults::new();
     assert!(world.kill(n(3)).is_some() && world.start(n(3)));
 
     let pause = fault("f1", Fault::Pause { nodes: vec![n(3)] });

@@ -56,7 +56,8 @@ fn a_ring_change_takes_effect_if_nodes_learn_of_it_after_its_planned_end() {
     let mut plan = make_plan(&campaign::load("ring-changes").unwrap(), 1);
     plan.operations.clear();
     plan.faults.retain(|planned| planned.fault.kind() == "join");
-    (plan.faults[0].at_ms, plan.faults[0].duration_ms) = (3_000, 1);
+    plan.faults[0].at_ms = 3_000;
+    plan.faults[0].duration_ms = 1;
     let spare = plan.faults[0].fault.ring_change().and_then(RingChange::joining_node).expect("it joins");
     let ran = simulate(&plan, Settings::default()).ran;
     assert!(ran.faults[0].bit && ran.faults[0].healed && ran.problems.is_empty(), "{ran:#?}");
@@ -73,7 +74,8 @@ fn a_ring_change_takes_effect_if_nodes_learn_of_it_after_its_planned_end() {
 fn a_spare_node_joins_on_request() {
     let mut world = with_spare();
     assert_eq!(world.nodes[node_index(n(5))].process, Process::Down);
-    let (mut faults, join) = (Faults::new(), fault("f1", Fault::Join { node: n(5) }));
+    let mut faults = Faults::new();
+    let join = fault("f1", Fault::Join { node: n(5) });
     assert_eq!(faults.inject(&mut world, &join).bit, Some(true));
     assert!(!missing(&mut world, &join.fault, &[1, 2, 3, 4]).is_empty(), "nobody has heard of it yet");
     pass(&mut world, 5 * SECOND);
@@ -85,7 +87,8 @@ fn a_spare_node_joins_on_request() {
 #[test]
 fn a_retiring_node_hands_over_its_ranges_and_exits() {
     let mut world = with_spare();
-    let (mut faults, retire) = (Faults::new(), fault("f1", Fault::Retire { node: n(2) }));
+    let mut faults = Faults::new();
+    let retire = fault("f1", Fault::Retire { node: n(2) });
     assert_eq!(faults.inject(&mut world, &retire).bit, Some(true));
     pass(&mut world, 6 * SECOND);
     assert_eq!(missing(&mut world, &retire.fault, &[1, 3, 4]), [""; 0]);
@@ -104,7 +107,8 @@ fn a_retiring_node_hands_over_its_ranges_and_exits() {
 #[test]
 fn a_spare_node_replaces_a_dead_node() {
     let mut world = with_spare();
-    let (mut faults, replace) = (Faults::new(), fault("f1", Fault::Replace { node: n(3), by: n(5) }));
+    let mut faults = Faults::new();
+    let replace = fault("f1", Fault::Replace { node: n(3), by: n(5) });
     let evidence = faults.inject(&mut world, &replace);
     assert_eq!(evidence.bit, Some(true), "{evidence:?}");
     assert!(evidence.numbers["entries_removed"] > 0);

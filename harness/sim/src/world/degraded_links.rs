@@ -116,7 +116,8 @@ impl DegradedLinks {
     /// Returns the effect on a stream frame, or `None` if the link is healthy. A lost frame is
     /// retransmitted, so it always arrives. `round_trip` is the round-trip time of a healthy link.
     pub(crate) fn frame(&mut self, pair: &Pair, now: u64, bytes: u32, round_trip: u64) -> Option<PacketEffect> {
-        let (mut waited, mut busy_until) = (0, 0);
+        let mut waited = 0;
+        let mut busy_until = 0;
         for doublings in 0..=RETRY_DOUBLINGS_MAX {
             let (link, tally) = self.link(pair)?;
             let (delay, _) = link.transmit(tally, now, bytes);

@@ -62,7 +62,8 @@ impl<E> EventQueue<E> {
     /// Schedules an event at `time`, or at the current time if `time` has passed.
     pub(crate) fn push(&mut self, time: u64, event: E) {
         assert!(self.scheduled >> (64 - INDEX_BITS) == 0, "more events than a run can have");
-        let (time, order) = (time.max(self.now), self.scheduled << INDEX_BITS);
+        let time = time.max(self.now);
+        let order = self.scheduled << INDEX_BITS;
         self.scheduled += 1;
         if self.wheel.is_empty() && self.sorted.is_empty() {
             self.first_slot = (self.now >> SLOT_BITS) + 1;
@@ -195,7 +196,8 @@ mod tests {
     fn near_and_distant_events_pop_in_the_same_order_as_from_a_sorted_set() {
         use rand::Rng;
         let mut noise = crate::random::noise::Noise::new(1, "test", &[]);
-        let (mut queue, mut sorted) = (EventQueue::new(), std::collections::BTreeSet::new());
+        let mut queue = EventQueue::new();
+        let mut sorted = std::collections::BTreeSet::new();
         for number in 0..50_000 {
             if noise.next_u64() % 100 < 49 {
                 let time = queue.now() + (noise.next_u64() >> (25 + noise.next_u64() % 39));

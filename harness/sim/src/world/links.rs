@@ -363,7 +363,8 @@ impl World {
         let Some(connection) = self.connections.get_mut(id) else { return };
         *connection.end(side) = End::default();
         let queues = std::mem::take(&mut connection.direction(side).queues);
-        let (now, lost) = (self.queue.now(), queues.len() as u64);
+        let now = self.queue.now();
+        let lost = queues.len() as u64;
         self.hash
             .trace(|trace| queues.frames().for_each(|frame| trace.dropped(now, frame, DropReason::ConnectionLost)));
         if let Party::Node(node) = connection.party(side) {
@@ -378,7 +379,8 @@ impl World {
     pub(crate) fn lost(&mut self, id: ConnectionId, side: Side, reason: &'static str, duplicate: bool) {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
-        let (own, other) = (connection.party(side), connection.party(side.other()));
+        let own = connection.party(side);
+        let other = connection.party(side.other());
         let dialling = side == Side::Dialler && std::mem::take(&mut connection.dialling);
         self.end(id, side);
 

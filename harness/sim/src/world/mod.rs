@@ -575,7 +575,8 @@ impl World {
 
     /// Sends a client request over `connection`.
     pub(crate) fn send_request(&mut self, connection: ConnectionId, call: u64, request: ClientRequest) {
-        let (now, bytes) = (self.now(), self.hash.request(&request));
+        let now = self.now();
+        let bytes = self.hash.request(&request);
         self.hash.trace(|trace| trace.leaves(now, MessageRef::Request(call)));
         let frame = Frame::Request(call, Box::new(request));
         self.send_frame(connection, Side::Dialler, hearsay_core::Lane::Data, frame, bytes);

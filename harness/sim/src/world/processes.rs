@@ -18,7 +18,8 @@ use crate::world::{ConnectionEvent, Event, World, catch_panic, node_index};
 impl World {
     /// Starts a process, which boots after a random delay. Returns false unless the node is down.
     pub(crate) fn start(&mut self, id: NodeId) -> bool {
-        let (seed, now) = (self.seed, self.now());
+        let seed = self.seed;
+        let now = self.now();
         let node = &mut self.nodes[node_index(id)];
         if node.process != Process::Down {
             return false;
@@ -35,7 +36,8 @@ impl World {
     /// Boots the replica from its disk. `starts` is the node's start count when this boot was
     /// scheduled. Nothing happens if that process has been killed in the meantime.
     pub(crate) fn boot(&mut self, id: NodeId, starts: u64) {
-        let (seed, now) = (self.seed, self.now());
+        let seed = self.seed;
+        let now = self.now();
         let node = &mut self.nodes[node_index(id)];
         if node.process != Process::Starting || node.starts != starts {
             return;
@@ -48,7 +50,8 @@ impl World {
         }
         let object = [u64::from(id.0), starts];
         let incarnation = stream(seed, "incarnation", &object).next_u64();
-        let (recovered, clocks) = (node.disk.recover(), node.clock.now(now));
+        let recovered = node.disk.recover();
+        let clocks = node.clock.now(now);
         self.hash.boot((now, self.sequence), id, incarnation, recovered.entries.len() as u64);
         let seed = sub_seed(seed, "node", &object);
         let address = self.addresses.as_mut().map(|addresses| addresses.on_boot(id)).unwrap_or_default();

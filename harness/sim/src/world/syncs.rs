@@ -19,7 +19,8 @@ const STALL_MIN: u64 = 1_500_000_000;
 impl World {
     /// Starts a sync, if batches are pending and the disk is idle, and schedules its completion.
     pub(crate) fn begin_sync(&mut self, id: NodeId) {
-        let (now, disk) = (self.now(), self.settings.disk);
+        let now = self.now();
+        let disk = self.settings.disk;
         let node = &mut self.nodes[node_index(id)];
         if !node.disk.begin_sync() {
             return;
@@ -92,7 +93,8 @@ impl World {
             let took_ns = self.queue.now() - node.sync_began;
             node.syncs = node.syncs.and(Syncs { done: 1, took_ns, shortest_ns: took_ns, refused: 0 });
         }
-        let (now, durable) = (self.queue.now(), node.disk.durable());
+        let now = self.queue.now();
+        let durable = node.disk.durable();
         self.hash.trace(|trace| trace.synced(now, id, durable));
         self.begin_sync(id);
         loop {

@@ -119,7 +119,8 @@ impl Wire {
 
     /// Returns whether a packet from side `from` can currently reach the other side.
     fn route(&self, nodes: &[CacheAligned<Node>], connection: &Connection, from: Side) -> Route {
-        let (source, destination) = (connection.party(from), connection.party(from.other()));
+        let source = connection.party(from);
+        let destination = connection.party(from.other());
         if !self.blocked.is_empty() {
             let pair = (source.endpoint(), destination.endpoint());
             if self.blocked.contains(&pair_code(&pair)) {
@@ -229,7 +230,8 @@ impl World {
         let Some(connection) = self.connections.get_mut(id).filter(|connection| connection.is_open(from)) else {
             return;
         };
-        let (pair, sender) = (directed_pair(connection, from), connection.party(from));
+        let pair = directed_pair(connection, from);
+        let sender = connection.party(from);
         let route = self.wire.route(&self.nodes, connection, from);
         if let Party::Node(node) = sender {
             self.nodes[node_index(node)].counters.datagrams_sent += 1;
@@ -335,7 +337,8 @@ impl World {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return false };
         let route = self.wire.route(&self.nodes, connection, from);
-        let (pair, distance) = (directed_pair(connection, from), self.wire.distance(connection, from));
+        let pair = directed_pair(connection, from);
+        let distance = self.wire.distance(connection, from);
         let direction = connection.direction(from);
 
         if route == Route::Open {
@@ -512,7 +515,7 @@ impl World {
         let now = self.now();
         let Some(connection) = self.connections.get_mut(id) else { return };
         let open = connection.is_open(to);
-        if let (false, Packet::Frame(_, frame, _)) = (open, &packet) {
+        if !open && let Packet::Frame(_, frame, _) = &packet {
             self.hash.trace(|trace| trace.dropped(now, frame, DropReason::ConnectionLost));
         }
         match packet {
@@ -540,7 +543,8 @@ impl World {
     /// Passes a received frame to the handshake, the replica or the client.
     pub(crate) fn take_frame(&mut self, id: ConnectionId, to: Side, lane: Lane, frame: Frame) {
         let Some(connection) = self.connections.get_mut(id) else { return };
-        let (receiver, sender) = (connection.party(to), connection.party(to.other()));
+        let receiver = connection.party(to);
+        let sender = connection.party(to.other());
         let up = connection.ends[to as usize].up;
         match (frame, receiver, sender) {
             (Frame::Probe, ..) => {}

@@ -181,7 +181,8 @@ fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simula
     let on_accepted = |plan: &Plan, tried: u64| progress.kept(plan, tried);
     let until = began.checked_add(args.budget.unwrap_or(SIMULATED_BUDGET));
     let budget = Budget { until, processor: None, trials_max: u64::MAX };
-    let (jobs, anomaly) = (args.jobs.simulations(), &target.anomaly);
+    let jobs = args.jobs.simulations();
+    let anomaly = &target.anomaly;
     let search = Search::begin(simulator, anomaly, &target.plan, (jobs, args.seeds), budget, &on_accepted);
     let Some(mut search) = search else {
         progress.clear();
@@ -192,7 +193,8 @@ fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simula
     search.run();
     progress.clear();
 
-    let (tried, kept) = (search.tried(), search.kept());
+    let tried = search.tried();
+    let kept = search.kept();
     let (plan, ended) = search.into_plan(anomaly);
     let (directory, report) = match store_shrunk_run(args, target, simulator, &plan) {
         Ok(kept) => kept,

@@ -86,7 +86,8 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
         return failed(&error);
     }
     if args.needed() > args.repeats() {
-        let (needed, repeats) = (args.needed(), args.repeats());
+        let needed = args.needed();
+        let repeats = args.repeats();
         return report_usage_error(&format!(
             "--needed {needed} is greater than --repeats {repeats}\n\
              help: set --repeats to at least {needed}"
@@ -373,7 +374,8 @@ impl Shrink<'_> {
         let file = self.scratch.join("scenario-plan.yaml");
         written.plan.save(&file).map_err(|error| error.to_string())?;
         let runs = self.measure(&file, &directory.join("scenario-runs"), SCENARIO_RUNS.max(self.args.repeats()));
-        (written.result.reproduced, written.result.runs) = (runs.reproduced, runs.runs);
+        written.result.reproduced = runs.reproduced;
+        written.result.runs = runs.runs;
         Ok((written, runs))
     }
 

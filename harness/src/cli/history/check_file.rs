@@ -286,7 +286,9 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
 /// records unchanged.
 fn check_or_load(args: &CheckArgs, input: &Input, request: &Request<'_>) -> Result<Routed, String> {
     let mut routed = input.check_or_load(request, args.known.as_deref(), &|| args.models.options())?;
-    if let (Some(recording), None) = (&mut routed.case.recording, &args.model_program) {
+    if let Some(recording) = &mut routed.case.recording
+        && args.model_program.is_none()
+    {
         routed.notes.extend(input.test_settings.interpret(recording));
     }
     Ok(routed)
@@ -311,7 +313,8 @@ impl Doubt {
             let reason = format!("{} The verdict depends on it. {}", self.reason, Doubt::HELP);
             verdict.judgement = Judgement::Unknown;
             verdict.evidence = [(Reason::Ambiguous.name().to_owned(), 1.0)].into();
-            (verdict.explanation, verdict.operations) = (vec![reason], Vec::new());
+            verdict.explanation = vec![reason];
+            verdict.operations = Vec::new();
             has_changed = true;
         }
         has_changed

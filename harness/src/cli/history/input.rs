@@ -63,7 +63,8 @@ impl HistoryArgs {
         if !self.map.is_empty() {
             settings.map = self.map.join(",").parse::<FieldMap>().map_err(|error| format!("invalid --map: {error}"))?;
         }
-        (settings.time_unit, settings.memory_bytes_max) = (self.time_unit, memory_bytes_max);
+        settings.time_unit = self.time_unit;
+        settings.memory_bytes_max = memory_bytes_max;
         settings.use_reading(reading::load(self.reading.as_deref(), &self.assume).map_err(|error| error.to_string())?);
         settings.threads = crate::cli::cores() as u64;
         Ok(settings)

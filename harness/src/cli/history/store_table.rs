@@ -96,7 +96,8 @@ pub(super) fn run(args: &CheckArgs, listing: &Listing) -> ExitCode {
     ));
     print_row(["verdict", "stored", "models", "test"]);
 
-    let (mut rows, mut footnotes) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut footnotes = Vec::new();
     for test in &listing.tests {
         let row = Row::check(args, test);
         let reference = row.remark().map_or_else(String::new, |text| format!(" [{}]", footnote(&mut footnotes, text)));

@@ -44,7 +44,8 @@ pub(super) fn check(
     let outcome = if undecided { Outcome::Unknown } else { Outcome::AsExpected };
     if args.json {
         let models = lattice.standings.iter().map(|standing| (standing.model, standing.judgement)).collect();
-        let (strongest, weakest_broken) = (lattice.strongest(), lattice.weakest_broken());
+        let strongest = lattice.strongest();
+        let weakest_broken = lattice.weakest_broken();
         print_json(&JsonOutput { strongest, weakest_broken, models, exit_code: outcome.exit_code() });
     } else {
         let notes: String = notes.iter().map(|note| format!("{note}\n")).collect();

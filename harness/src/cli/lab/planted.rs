@@ -71,7 +71,8 @@ fn shrink(args: &PlantedArgs, cases: &[Case], jobs: usize) -> ExitCode {
     };
     let bar = progress_bar(Some(cases.len() as u64));
     bar.set_style(ProgressStyle::with_template("{spinner} {pos} of {len} bugs, {msg}").expect("the template is valid"));
-    let (on_start, on_end) = (|bug| bar.set_message(bug), || bar.inc(1));
+    let on_start = |bug| bar.set_message(bug);
+    let on_end = || bar.inc(1);
     let summary =
         shrink_survey::run_cases(cases, jobs, args.budget, args.out.as_deref(), &interrupted, on_start, on_end);
     bar.finish_and_clear();

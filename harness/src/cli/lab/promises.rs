@@ -245,7 +245,8 @@ fn run_measured(args: &PromisesArgs, scenario: &Scenario) -> Result<Outcome, Str
     bar.set_message("shrinking counterexamples");
     let counterexamples = counterexamples(args, &measurement.models)?;
     bar.finish_and_clear();
-    let (outcome, Measurement { models, problems, .. }) = (measurement.outcome(), &measurement);
+    let outcome = measurement.outcome();
+    let Measurement { models, problems, .. } = &measurement;
     let run_dir = |model: &Measured| counterexamples.get(model.promise.model).cloned();
     if args.json {
         let to_json = |measured| ModelJson { measured, counterexample: run_dir(measured) };
@@ -279,7 +280,8 @@ fn describe_evidence(model: &Measured) -> String {
             violated => format!("violated in {violated} of {runs} runs{unknown}"),
         }
     };
-    let (synchronized, skewed) = (model.clocks_agree, model.clocks_off);
+    let synchronized = model.clocks_agree;
+    let skewed = model.clocks_off;
     if model.promise.standing == Standing::NotPromised && synchronized.violated + skewed.violated == 0 {
         return format!(
             "no counterexample in {} runs",

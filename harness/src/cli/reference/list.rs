@@ -238,7 +238,8 @@ mod tests {
     #[test]
     fn the_overview_has_the_starter_campaigns_and_the_other_systems() {
         let overview = text(false);
-        let (mut shown, all) = (0, hearsay_workloads::all_campaigns());
+        let mut shown = 0;
+        let all = hearsay_workloads::all_campaigns();
         for &(name, source) in all {
             let is_wanted = STARTER_CAMPAIGNS.contains(&name) || parse(name, source).unwrap().subject.is_some();
             assert_eq!(has_row(&overview, name), is_wanted, "{name} in:\n{overview}");
@@ -252,7 +253,8 @@ mod tests {
 
     #[test]
     fn the_complete_list_has_everything_that_json_has() {
-        let (listed, text) = (serde_json::to_value(listed()).unwrap(), text(true));
+        let listed = serde_json::to_value(listed()).unwrap();
+        let text = text(true);
         let flat = unwrapped(&text);
         for section in ["campaigns", "checkers", "faults", "workloads", "subjects"] {
             let entries = listed[section].as_array().unwrap();

@@ -246,7 +246,8 @@ impl RunArgs {
 
     /// Returns the options that run only this campaign or configuration.
     pub(crate) fn of_configuration(&self, chosen: &Chosen) -> RunArgs {
-        let (campaign, set) = (Some(chosen.typed.clone()), chosen.overrides.clone());
+        let campaign = Some(chosen.typed.clone());
+        let set = chosen.overrides.clone();
         RunArgs { campaign, more: Vec::new(), set, matrix: Vec::new(), ..self.clone() }
     }
 
@@ -295,7 +296,8 @@ impl RunArgs {
     /// Returns the replay command of the campaign, to which a seed is appended.
     pub(crate) fn replay_prefix(&self, campaign: &str) -> String {
         let word = shell_word(Path::new(campaign));
-        let (sim, swarm) = (if self.sim { " --sim" } else { "" }, if self.swarm { " --swarm" } else { "" });
+        let sim = if self.sim { " --sim" } else { "" };
+        let swarm = if self.swarm { " --swarm" } else { "" };
         format!(
             "hearsay run {word}{}{sim}{swarm}{}{}{} --seed",
             self.set_options(),

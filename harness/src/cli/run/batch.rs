@@ -284,7 +284,9 @@ fn findings_text(rows: &[Row<'_>]) -> String {
 
 fn group_text(rows: &[&Row<'_>]) -> String {
     let first = rows[0];
-    if let (Some(date), Some(finding)) = (first.known_since(), first.finding) {
+    if let Some(date) = first.known_since()
+        && let Some(finding) = first.finding
+    {
         return format!("\nknown since {date}: {}; {}\n", first.title(), counted(finding.runs, "run"));
     }
     let finding = |row: &&Row<'_>| {

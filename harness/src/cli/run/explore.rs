@@ -104,10 +104,12 @@ pub(crate) fn run(args: &ExploreArgs) -> ExitCode {
     let Options { command, seed, .. } = &options;
     let commit = hearsay_engine::commit();
     let jobs = describe_jobs(options.jobs, options.is_throttled);
-    let (seconds, shard) = (args.time.as_secs(), args.shard.map_or(String::new(), |shard| format!(", shard {shard}")));
+    let seconds = args.time.as_secs();
+    let shard = args.shard.map_or(String::new(), |shard| format!(", shard {shard}"));
     announce_wrapped(&format!("{command}, seed {seed} for {seconds} s{shard}, {jobs}, commit {commit}\n\n"));
 
-    let (bar, heartbeat) = (progress_bar(None), Heartbeat::new(&args.campaign));
+    let bar = progress_bar(None);
+    let heartbeat = Heartbeat::new(&args.campaign);
     bar.enable_steady_tick(Duration::from_millis(200));
     let show = |SearchProgress { summary, elapsed, announcements, .. }: SearchProgress<'_>| {
         for line in announcements {
@@ -155,7 +157,8 @@ impl ExploreArgs {
         options.jobs = self.jobs.clusters_max();
         options.is_throttled = self.jobs == Jobs::Auto;
         options.stop_after = self.stop_after.map(usize::from);
-        (options.disk_problem, options.require_faults) = (platform::disk_problem(), self.require_faults);
+        options.disk_problem = platform::disk_problem();
+        options.require_faults = self.require_faults;
         options.link_problem = platform::link_problem();
         options.state = self.state.clone().unwrap_or(options.state);
         options.command =
@@ -206,7 +209,8 @@ fn summary_text(Printed { summary, page, state }: &Printed<'_>) -> String {
     text.extend(summary.problems.iter().map(|problem| format!("problem: {problem}\n")));
     text.extend(summary.notes.iter().map(|note| format!("{note}\n")));
 
-    let (faults, runs) = (counted(summary.coverage.injected, "fault"), counted(summary.runs, "run"));
+    let faults = counted(summary.coverage.injected, "fault");
+    let runs = counted(summary.runs, "run");
     text += &format!("this search: {runs}, {faults} at sites\n");
     text += &format!("all searches: {}, {} failed\n", coverage_text(summary), summary.coverage.failed);
     text + &format!(
@@ -231,6 +235,7 @@ fn finding_text(finding: &ReportedFinding) -> String {
         Retries { times: 0, .. } => "the search ended before it was confirmed".to_owned(),
         Retries { times, found } => format!("reproduced in {found} of {}", counted(times, "replay")),
     };
-    let (outcome, runs) = (finding.outcome.words(), counted(finding.runs, "run"));
+    let outcome = finding.outcome.words();
+    let runs = counted(finding.runs, "run");
     format!("\n{outcome}: {sentence}\n{details}    seen in {runs}; {replays}\n    replay: {replay}\n")
 }

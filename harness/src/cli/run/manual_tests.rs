@@ -21,7 +21,8 @@ fn code() -> Vec<(PathBuf, String)> {
 
     let mut all = Vec::new();
     for page in pages.chain([repository().join("README.md")]) {
-        let (markdown, mut block) = (fs::read_to_string(&page).unwrap(), String::new());
+        let markdown = fs::read_to_string(&page).unwrap();
+        let mut block = String::new();
         for event in pulldown_cmark::Parser::new_ext(&markdown, Options::ENABLE_TABLES) {
             match event {
                 Event::Start(Tag::CodeBlock(_)) => block.clear(),
@@ -59,7 +60,8 @@ fn validate(arguments: &str) -> Result<(), String> {
 
 #[test]
 fn every_run_command_is_valid() {
-    let (mut count, mut errors) = (0, Vec::new());
+    let mut count = 0;
+    let mut errors = Vec::new();
     for (page, text) in code() {
         for line in text.replace("\\\n", " ").lines() {
             let arguments =

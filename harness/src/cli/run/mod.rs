@@ -44,7 +44,8 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
         }
         return run(&RunArgs { campaign: None, plan: Some(plan), ..args.clone() }, inside);
     }
-    if let (None, Some(parent)) = (&inside, args.end_with)
+    if inside.is_none()
+        && let Some(parent) = args.end_with
         && let Err(error) = platform::exit_with_parent(parent)
     {
         return failed(&error);
@@ -82,7 +83,9 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
         Ok(plan) => args.plant(plan),
         Err(error) => return report_usage_error(&error),
     };
-    if let (true, Err(error)) = (args.sim, check_simulated(&plan)) {
+    if args.sim
+        && let Err(error) = check_simulated(&plan)
+    {
         return report_usage_error(&error);
     }
     if args.sim {

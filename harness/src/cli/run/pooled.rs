@@ -43,7 +43,8 @@ fn run_with(
 ) -> Result<Finished, BatchError> {
     let first = args.seed.unwrap_or_else(super::random_seed);
     let entry = |(chosen, args): (&Chosen, &RunArgs)| {
-        let (command, seed_loop) = (args.command(&chosen.typed), args.seed_loop(&chosen.typed, first));
+        let command = args.command(&chosen.typed);
+        let seed_loop = args.seed_loop(&chosen.typed, first);
         Entry::for_campaign(chosen, &command, seed_loop, args.batch.at_least, args.runs_max().is_some())
     };
     let entries = chosen.iter().zip(each).map(entry).collect();

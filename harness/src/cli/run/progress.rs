@@ -23,7 +23,8 @@ impl Display {
     /// Creates the display. This starts a thread, so signals must already be blocked. `total` is
     /// the number of runs, if it is known.
     pub(super) fn new(task: &str, total: Option<u64>, names: Vec<String>, lists_all: bool) -> Display {
-        let (bar, heartbeat) = (progress_bar(total), Heartbeat::new(task));
+        let bar = progress_bar(total);
+        let heartbeat = Heartbeat::new(task);
         Display { bar, heartbeat, names, lists_all, has_shown_interruption: false }
     }
 

@@ -86,7 +86,9 @@ fn exit_on_signal(args: &RunArgs, plan: &Plan) -> Result<(), BatchError> {
     let signals = block_signals()?;
     let outcome = Outcome::Unknown;
     let exit_code = outcome.exit_code();
-    let (campaign, seed, json) = (plan.campaign.clone(), plan.seed, args.json);
+    let campaign = plan.campaign.clone();
+    let seed = plan.seed;
+    let json = args.json;
 
     thread::spawn(move || {
         if hearsay_machine::signals::wait(&signals).is_err() {
@@ -186,7 +188,8 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
     workers.store_all = args.store_all;
     workers.require_coverage = args.require_marks;
     workers.planted = args.planted();
-    let (commit, seed_text) = (hearsay_engine::commit(), args.describe_seeds(first));
+    let commit = hearsay_engine::commit();
+    let seed_text = args.describe_seeds(first);
     let settings = args.set_options();
     announce_wrapped(&format!(
         "hearsay run {name}{settings}, simulated, {seed_text}, {jobs} in parallel, commit {commit}\n"

@@ -81,7 +81,8 @@ impl FaultArgs {
                 .to_owned());
         }
 
-        let (action, arguments) = (self.action.as_str(), self.arguments.clone());
+        let action = self.action.as_str();
+        let arguments = self.arguments.clone();
         let wait = (!self.no_wait).then_some(self.wait.unwrap_or(RECOVERY_TIMEOUT));
         match action {
             "heal" => Ok(Request::Heal { ids: arguments, wait }),

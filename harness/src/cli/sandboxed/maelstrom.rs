@@ -186,7 +186,8 @@ pub(crate) fn run(args: &MaelstromArgs, inside: Option<Sandbox>) -> ExitCode {
         Ok(campaign) => campaign,
         Err(error) => return report_usage_error(&error),
     };
-    let (path, store) = (campaign.display().to_string(), test.store.display().to_string());
+    let path = campaign.display().to_string();
+    let store = test.store.display().to_string();
     let mut arguments = vec!["hearsay".to_owned(), "run".to_owned(), path.clone(), "--store".to_owned(), store];
     arguments.extend(test.seed.into_iter().flat_map(|seed| ["--seed".to_owned(), seed.to_string()]));
     if test.test_count > 1 {
@@ -228,7 +229,8 @@ impl TestArgs {
     fn warnings(&self) -> Vec<String> {
         use MaelstromWorkload as W;
         let workload = self.workload();
-        let (has_transactions, is_kafka) = (is_transactional(workload), workload == W::Kafka);
+        let has_transactions = is_transactional(workload);
+        let is_kafka = workload == W::Kafka;
         let in_workload = &*format!("in the {} workload", self.workload);
         let has_final_reads = !matches!(workload, W::Echo | W::UniqueIds);
         let has_keys = has_transactions || is_kafka || workload == W::LinKv;

@@ -153,7 +153,8 @@ fn serve(args: &ShellArgs, plan: &Plan, sandbox: &Sandbox) -> Result<Infallible,
     let directory = RunDirectory::open(sandbox.scratch());
     [directory.logs(), directory.data()].iter().try_for_each(std::fs::create_dir)?;
 
-    let (on_ready, on_exit) = (|| greet(args, plan), |message: &str| warn(&message));
+    let on_ready = || greet(args, plan);
+    let on_exit = |message: &str| warn(&message);
     let served = tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(async {
         if plan.subject.is_some() {
             let started = hearsay_subjects::Cluster::spawn(plan, &directory, sandbox, args.disks)?;

@@ -71,19 +71,26 @@ pub(crate) fn run(args: &LogsArgs) -> ExitCode {
 }
 
 fn print_entries(args: &LogsArgs, run: &RunDirectory) -> Result<(), RunsError> {
-    let mut filter = LogFilter::default();
-    (filter.nodes, filter.pattern) = (args.node.clone(), args.grep.clone());
-    // A time that was copied from the output includes its line, which is up to 1 ms later.
-    (filter.since, filter.until) = (args.since, args.until.map(|until| until.saturating_add(999_999)));
-    (filter.operations, filter.no_faults) = (args.operations, args.no_faults);
-    filter.violation =
-        args.violation.then(|| Violation::select(run, &stored_report(run)?, args.model.as_deref())).transpose()?;
-    filter.window = args.window.map(|window| u64::try_from(window.as_nanos()).unwrap_or(u64::MAX));
+    let filter = LogFilter {
+        nodes: args.node.clone(),
+        pattern: args.grep.clone(),
+        // A time that was copied from the output includes its line, which is up to 1 ms later.
+        since: args.since,
+        until: args.until.map(|until| until.saturating_add(999_999)),
+        operations: args.operations,
+        no_faults: args.no_faults,
+        violation: args
+            .violation
+            .then(|| Violation::select(run, &stored_report(run)?, args.model.as_deref()))
+            .transpose()?,
+        window: args.window.map(|window| u64::try_from(window.as_nanos()).unwrap_or(u64::MAX)),
+    };
 
     let log = MergedLog::open(run, &filter)?;
     log.notes().iter().for_each(|note| warn(note));
 
-    let (mut out, width) = (BufWriter::new(std::io::stdout().lock()), log.source_width());
+    let mut out = BufWriter::new(std::io::stdout().lock());
+    let width = log.source_width();
     let mut entries = log.entries()?.peekable();
     if entries.peek().is_none() {
         warn(&"no line matches these options");

@@ -36,7 +36,8 @@ fn plan(workload: &str, model: &str) -> Plan {
 
 /// Runs two operations with a timeout of one second.
 async fn run_twice(plan: &Plan, system: Constant) -> Case {
-    let (directory, load) = (tempfile::tempdir().unwrap(), Load::from_plan(plan));
+    let directory = tempfile::tempdir().unwrap();
+    let load = Load::from_plan(plan);
     let history = History::new(directory.path());
     let (_, mut operations) = operations_by_client(plan).into_iter().next().unwrap();
     operations.iter_mut().for_each(|operation| operation.at_ms = 0);

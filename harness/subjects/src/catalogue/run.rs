@@ -82,9 +82,10 @@ pub(super) fn run_through(campaign: &Campaign, flaw: Option<Flaw>, seed: u64, pr
 
 /// Runs the workload and the final reads.
 async fn execute(plan: &Plan, flaw: Option<Flaw>, directory: &Path, proxy: Proxy<'_>) -> Case {
-    let (store, history) =
-        (Arc::new(Store::new(flaw, plan.seed, plan.phases.load_ms())), Arc::new(History::new(directory)));
-    let (load, factory) = (Load::from_plan(plan), ClientFactory::new(plan));
+    let store = Arc::new(Store::new(flaw, plan.seed, plan.phases.load_ms()));
+    let history = Arc::new(History::new(directory));
+    let load = Load::from_plan(plan);
+    let factory = ClientFactory::new(plan);
     let connect = |slot: (u64, u64), settings, operations| {
         let is_final_reader = slot.0 >= u64::from(plan.workload.clients());
         factory.client(slot, settings, operations, proxy(Connection::new(store.clone()), is_final_reader))

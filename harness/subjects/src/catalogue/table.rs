@@ -37,7 +37,8 @@ impl Row {
 }
 
 fn render(rows: &[Row]) -> String {
-    let (total, caught) = (rows.len(), rows.iter().filter(|row| row.is_caught()).count());
+    let total = rows.len();
+    let caught = rows.iter().filter(|row| row.is_caught()).count();
     let quickly = rows.iter().filter(|row| row.caught >= CAUGHT_MIN).count();
     let lines: String = rows.iter().map(Row::markdown).collect();
 

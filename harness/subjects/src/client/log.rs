@@ -230,7 +230,10 @@ impl FinalPoller {
         match result {
             Ok(polled) => record.value = datum(&polled),
             // The positions have not moved, so the poll certainly consumed nothing.
-            Err(reason) => (record.kind, record.error) = (EventType::Fail, Some(Box::new(Datum::text(&reason)))),
+            Err(reason) => {
+                record.kind = EventType::Fail;
+                record.error = Some(Box::new(Datum::text(&reason)));
+            }
         }
         record.into()
     }

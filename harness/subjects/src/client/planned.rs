@@ -175,12 +175,15 @@ impl PlannedClient {
             // A client that tries to release a lock no longer holds it, even if the system did not
             // get the request.
             Answer::Unknown(reason) | Answer::Fail(reason) if request.data == "lock" && request.f == "release" => {
-                (record.kind, record.error) = (EventType::Info, error(reason));
+                record.kind = EventType::Info;
+                record.error = error(reason);
                 self.schedule.retire_process();
             }
             Answer::Ok(value) => {
                 record.kind = EventType::Ok;
-                if let (Some(version), WorkloadSpec::Register(_)) = (self.session.version(), &*self.workload) {
+                if let Some(version) = self.session.version()
+                    && let WorkloadSpec::Register(_) = &*self.workload
+                {
                     ReportedVersions::attach(version, &mut record);
                 }
                 // A write keeps the value from its invocation, because systems return arbitrary
@@ -193,14 +196,19 @@ impl PlannedClient {
                     record.value = datum(&value);
                 }
             }
-            Answer::Fail(reason) => (record.kind, record.error) = (EventType::Fail, error(reason)),
+            Answer::Fail(reason) => {
+                record.kind = EventType::Fail;
+                record.error = error(reason);
+            }
             // A read-only operation without a result had no effect, and need not be linearized.
             Answer::Unknown(reason) if request.is_custom() && request.is_read() => {
-                (record.kind, record.error) = (EventType::Fail, error(reason));
+                record.kind = EventType::Fail;
+                record.error = error(reason);
             }
             Answer::Unknown(reason) => {
                 self.watcher.take_if(|_| record.f.as_ref() == "final-watch");
-                (record.kind, record.error) = (EventType::Info, error(reason));
+                record.kind = EventType::Info;
+                record.error = error(reason);
                 self.schedule.retire_process();
             }
         }
@@ -264,7 +272,8 @@ impl hearsay_sandbox::Client for PlannedClient {
             return self.complete(&request, Answer::Fail(ReplyError::BrokenConnection.encode(error))).into();
         }
         let timeout = if request.f == "drain" { timeout + self.extra_time.drain } else { timeout };
-        let (sent, limit) = (Instant::now(), timeout + self.extra_time.late_response);
+        let sent = Instant::now();
+        let limit = timeout + self.extra_time.late_response;
         let answer = match tokio::time::timeout(limit, self.session.ask(node, &request)).await {
             // An `Unknown` keeps its reason, which may report a corrupt reply or the end of the program.
             Ok(Answer::Ok(_) | Answer::Fail(_)) if limit > timeout && sent.elapsed() > timeout => {

@@ -91,7 +91,10 @@ pub(super) fn record_corruption(record: &mut Record, request: &Request, workload
 
     record.error = Some(Box::new(Datum::text(error)));
     match value {
-        Some(value) => (record.kind, record.value) = (EventType::Ok, datum(&value)),
+        Some(value) => {
+            record.kind = EventType::Ok;
+            record.value = datum(&value);
+        }
         None => record.kind = EventType::Info,
     }
 }

@@ -111,7 +111,8 @@ pub(crate) fn of(places: &Arc<Places>, endpoints: Endpoints, log: PathBuf) -> Re
             Ok(Box::new(move || open(endpoints.clone())))
         }
         Client::Configured(options) => {
-            let (open, password) = (built_in(&options.name)?, subject.password().map_err(|error| error.to_string())?);
+            let open = built_in(&options.name)?;
+            let password = subject.password().map_err(|error| error.to_string())?;
             let endpoints = endpoints.with_options(options, password.clone());
             Ok(Box::new(move || match password.clone() {
                 Some(password) => Box::new(RedactedSession { session: open(endpoints.clone()), password }),

@@ -234,7 +234,8 @@ impl Postgres {
     }
 
     async fn query(&self, query: &str) -> Result<Vec<Rows>, Error> {
-        let (mut results, mut values) = (Vec::new(), Vec::new());
+        let mut results = Vec::new();
+        let mut values = Vec::new();
         for message in self.client.simple_query(query).await? {
             match message {
                 SimpleQueryMessage::Row(row) => {
@@ -252,7 +253,8 @@ impl Postgres {
 
 /// Returns the SQL statements for a request, or `None` if the operation is not supported.
 fn statements(request: &Request) -> Option<Vec<String>> {
-    let (key, value) = (quote(&request.key), quote(&request.value.to_string()));
+    let key = quote(&request.key);
+    let value = quote(&request.value.to_string());
     let statement = match (request.f, request.data) {
         ("read", "set") => format!("SELECT value FROM elements WHERE key = {key}"),
         ("read", "bank") => {
@@ -318,7 +320,8 @@ fn step_statement(step: Step<'_>) -> String {
 
 /// Returns a query for a batch of a log's messages, each after its offset and a space.
 fn poll_statement((key, first): (&str, u64)) -> String {
-    let (key, last) = (quote(key), first.saturating_add(POLL_MESSAGES_MAX - 1));
+    let key = quote(key);
+    let last = first.saturating_add(POLL_MESSAGES_MAX - 1);
     format!(
         "SELECT n || ' ' || value FROM generate_series({first}, {last}) AS n \
          JOIN registers ON key = {key} || '/' || n ORDER BY n"

@@ -49,7 +49,9 @@ pub(super) struct Program {
 impl Program {
     /// Returns a factory of sessions that use this program.
     pub(super) fn clients(self) -> Clients {
-        let (program, shared_process, opened) = (Arc::new(self), Arc::default(), AtomicU64::new(0));
+        let program = Arc::new(self);
+        let shared_process = Arc::default();
+        let opened = AtomicU64::new(0);
         Box::new(move || {
             let process = if program.shared { Arc::clone(&shared_process) } else { Arc::default() };
             let number = opened.fetch_add(1, Ordering::Relaxed);

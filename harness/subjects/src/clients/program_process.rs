@@ -85,7 +85,9 @@ async fn exchange(
     shared: bool,
 ) -> Result<(), String> {
     let mut output = BufReader::new(output).take(LINE_BYTES_MAX as u64);
-    let (mut unsent, mut line, mut latest) = (Vec::new(), Vec::new(), 0);
+    let mut unsent = Vec::new();
+    let mut line = Vec::new();
+    let mut latest = 0;
 
     while unsent.len() <= UNSENT_BYTES_MAX {
         tokio::select! {

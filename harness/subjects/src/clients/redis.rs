@@ -80,7 +80,8 @@ impl Connection for Redis {
     }
 
     async fn ask(&mut self, request: &Request) -> Result<Answer, Answer> {
-        let (key, value) = (request.key.as_str(), request.value.to_string());
+        let key = request.key.as_str();
+        let value = request.value.to_string();
         let reply = match (request.f, request.data) {
             ("read", "set") => self.command(&["SMEMBERS", key]).await,
             ("read", "bank") => return self.balances(&request.value).await,
@@ -104,7 +105,8 @@ impl Connection for Redis {
             ("remove", "set") => self.command(&["SREM", key, &value]).await,
             ("add", "counter") => self.command(&["INCRBY", key, &value]).await,
             ("cas", _) => {
-                let (from, to) = (request.value[0].to_string(), request.value[1].to_string());
+                let from = request.value[0].to_string();
+                let to = request.value[1].to_string();
                 self.command(&["EVAL", COMPARE_AND_SET, "1", key, &from, &to]).await
             }
             ("txn", _) => return self.transaction(request).await,
@@ -268,7 +270,8 @@ impl Connection for ViaSentinel {
 
 /// Asks the Sentinel of a node for the current master.
 async fn find_master(endpoints: &Endpoints, node: NodeId) -> Result<Master, String> {
-    let (port, query) = (endpoints.port_or(DEFAULT_SENTINEL_PORT), ["SENTINEL", "MASTER", MASTER_NAME]);
+    let port = endpoints.port_or(DEFAULT_SENTINEL_PORT);
+    let query = ["SENTINEL", "MASTER", MASTER_NAME];
     // A Sentinel without a password rejects AUTH, so the credentials are sent only on demand.
     let mut reply = Redis::connect(endpoints, node, port, false).await?.command(&query).await;
     if reply.as_ref().is_err_and(|error| error.code() == Some("NOAUTH")) {
@@ -337,7 +340,8 @@ mod tests {
         let write = mock::request("write", "register", json!(5));
         let transfer = mock::request("transfer", "bank", json!(["a", "b", 1]));
         let transaction = mock::request("txn", "list", json!([["append", "k1", 5], ["append", "k2", 6]]));
-        let (ok, queued) = ("+OK\r\n", "+QUEUED\r\n");
+        let ok = "+OK\r\n";
+        let queued = "+QUEUED\r\n";
 
         let cases: [(&Request, &[&str], bool); 10] = [
             (&write, &["-READONLY You can't write against a read only replica.\r\n"], true),

@@ -76,7 +76,8 @@ impl Connection for ZooKeeper {
     }
 
     async fn ask(&mut self, request: &Request) -> Result<Answer, Answer> {
-        let (path, value) = (format!("/{}", request.key), request.value.to_string());
+        let path = format!("/{}", request.key);
+        let value = request.value.to_string();
         let result = match (request.f, request.data) {
             ("read", "set") => return self.children(&path).await.map(Answer::Ok),
             ("read", "register" | "lock") => {

@@ -90,7 +90,8 @@ impl MaelstromSession {
 /// Returns the message body for a request, and the result that its reply must contain.
 fn request_body(workload: MaelstromWorkload, request: &Request) -> (Value, Expected) {
     use MaelstromWorkload as W;
-    let (f, value) = (request.f, &request.value);
+    let f = request.f;
+    let value = &request.value;
     let key = numeric_key(&request.key);
     match (f, workload) {
         ("echo", _) => (json!({ "type": f, "echo": value }), Expected::Any("echo")),

@@ -59,7 +59,9 @@ impl Message {
     /// A generated ID that is an integer of more than 64 bits becomes a string of its digits. As a
     /// floating-point number it would be rounded, and distinct IDs would look like duplicates.
     pub(super) fn into_reply(mut self) -> Value {
-        if let (Some(id), Some(line)) = (self.body.get_mut("id").filter(|id| id.is_f64()), &self.original) {
+        if let Some(id) = self.body.get_mut("id").filter(|id| id.is_f64())
+            && let Some(line) = &self.original
+        {
             let mut numbers = line.split(|c: char| !c.is_ascii_digit() && !"+-.eE".contains(c));
             let is_the_id = |number: &&str| {
                 !number.contains(['.', 'e', 'E']) && serde_json::from_str::<Value>(number).is_ok_and(|n| n == *id)

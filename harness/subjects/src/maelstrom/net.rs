@@ -321,7 +321,8 @@ mod tests {
 
     #[test]
     fn messages_between_nodes_are_delayed_and_stay_in_order() {
-        let ((mut net, [_, mut second]), now) = (net(), Instant::now());
+        let (mut net, [_, mut second]) = net();
+        let now = Instant::now();
         for number in 0..3 {
             net.handle_output(N1, &line("n1", "n2", number), now);
         }
@@ -334,7 +335,8 @@ mod tests {
     #[test]
     fn a_blocked_link_drops_its_probe_and_the_messages_that_arrive() {
         let names = ["n0".to_owned(), "n1".to_owned()];
-        let ((mut net, [_, mut second]), now) = (net_with_names(&names), Instant::now());
+        let (mut net, [_, mut second]) = net_with_names(&names);
+        let now = Instant::now();
         let link = (addresses::node(N1), addresses::node(N2));
         net.handle_output(N1, &line("n0", "n1", 1), now);
         net.block(&BTreeSet::from([link]), now);
@@ -349,7 +351,8 @@ mod tests {
 
     #[test]
     fn each_client_counts_from_one_and_receives_only_its_own_reply() {
-        let ((mut net, _inputs), now) = (net(), Instant::now());
+        let (mut net, _inputs) = net();
+        let now = Instant::now();
         let [mut first, mut second] = ["c1", "c2"].map(|client| net.request(client, N1, json!({}), now));
         net.handle_output(N1, &line("n1", "c2", 1), now);
         net.handle_output(N1, &line("n1", "c2", 1), now);
@@ -359,7 +362,8 @@ mod tests {
 
     #[test]
     fn a_starting_node_receives_messages_from_peers_after_its_first_message() {
-        let ((mut net, _inputs), now) = (net(), Instant::now());
+        let (mut net, _inputs) = net();
+        let now = Instant::now();
         let (sender, mut input) = mpsc::channel(8);
         net.connect(N2, sender);
         net.handle_output(N1, &line("n1", "n2", 7), now);
@@ -371,7 +375,8 @@ mod tests {
 
     #[test]
     fn the_exit_of_a_node_cancels_its_requests() {
-        let ((mut net, _inputs), now) = (net(), Instant::now());
+        let (mut net, _inputs) = net();
+        let now = Instant::now();
         let mut reply = net.request("c1", N1, json!({ "type": "read" }), now);
         let incarnation = net.running[&N1].incarnation;
         net.disconnect(N1, incarnation - 1);
@@ -398,7 +403,8 @@ mod tests {
 
     #[test]
     fn service_replies_have_the_latency_of_a_round_trip() {
-        let ((mut net, [mut first, _]), now) = (net(), Instant::now());
+        let (mut net, [mut first, _]) = net();
+        let now = Instant::now();
         let request = json!({ "src": "n1", "dest": "lin-tso", "body": { "type": "ts", "msg_id": 5 } });
         net.handle_output(N1, &request.to_string(), now);
         assert_eq!(net.deliver_due(now + LATENCY), Some(now + 2 * LATENCY));

@@ -89,7 +89,8 @@ fn is_message_list(value: &Value) -> bool {
 /// Returns the requested transaction with the values that the reply gives for its reads, or `None`
 /// if the reply describes a different transaction.
 fn completed_transaction(requested: &Value, replied: &Value, reads_lists: bool) -> Option<Value> {
-    let (requested, replied) = (list(requested)?, list(replied)?);
+    let requested = list(requested)?;
+    let replied = list(replied)?;
     if requested.len() != replied.len() {
         return None;
     }

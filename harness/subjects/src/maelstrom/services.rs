@@ -37,11 +37,9 @@ impl Services {
             "lin-kv" => self.linearizable.handle(&request.body),
             "seq-kv" => self.sequential.handle(&request.src, &request.body, random),
             "lww-kv" => {
-                let (from, to, target) = (
-                    random.random_range(0..REPLICAS),
-                    random.random_range(0..REPLICAS),
-                    random.random_range(0..REPLICAS),
-                );
+                let from = random.random_range(0..REPLICAS);
+                let to = random.random_range(0..REPLICAS);
+                let target = random.random_range(0..REPLICAS);
                 let source = self.replicas[from].clone();
                 self.replicas[to].merge(source);
                 self.replicas[target].handle(&request.body)
@@ -178,7 +176,8 @@ mod tests {
 
     #[test]
     fn stores_read_write_and_compare() {
-        let (mut services, mut random) = (Services::default(), stream(1, "test", 0));
+        let mut services = Services::default();
+        let mut random = stream(1, "test", 0);
         for service in ["lin-kv", "seq-kv"] {
             let mut call = |body| call(&mut services, &mut random, ("n1", service), body);
             let read = json!({ "type": "read", "key": 1, "msg_id": 7 });
@@ -196,7 +195,8 @@ mod tests {
 
     #[test]
     fn sequential_reads_are_stale_but_monotonic() {
-        let (mut services, mut random) = (Services::default(), stream(1, "test", 0));
+        let mut services = Services::default();
+        let mut random = stream(1, "test", 0);
         let mut stale = 0;
         let mut last = 0;
         for value in 1..200 {
@@ -214,7 +214,8 @@ mod tests {
 
     #[test]
     fn replicas_of_the_last_write_wins_store_disagree_for_a_while() {
-        let (mut services, mut random) = (Services::default(), stream(1, "test", 0));
+        let mut services = Services::default();
+        let mut random = stream(1, "test", 0);
         let mut call = |body| call(&mut services, &mut random, ("n1", "lww-kv"), body);
         let mut reply_types = BTreeSet::new();
         for key in 0..40 {

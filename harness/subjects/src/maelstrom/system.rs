@@ -94,14 +94,16 @@ impl Cluster {
         let members = &plan.cluster.members;
         let network = Arc::new(Network::create(sandbox, members).context("could not create the network")?);
 
-        let (data, logs) = (std::path::absolute(directory.data())?, std::path::absolute(directory.logs())?);
+        let data = std::path::absolute(directory.data())?;
+        let logs = std::path::absolute(directory.logs())?;
         let place = |node: &NodeId| {
             let log = logs.join(format!("{node}.log"));
             (*node, NodePlaces { log, disk: DiskPlace::Plain(data.join(node.to_string())) })
         };
 
         let pipes = Arc::new(Pipes { network: Arc::clone(&network), router: router.clone() });
-        let (disks, zones) = (data.clone(), plan.zones.clone());
+        let disks = data.clone();
+        let zones = plan.zones.clone();
         let factory = Arc::new(move |node: NodeId| {
             let disk = disks.join(node.to_string()).display().to_string();
             let place = subject::Place { node, data: &disk, files: &disk, members: &[], member: "" };
@@ -139,8 +141,8 @@ impl Place for Pipes {
     fn spawn(&self, node: NodeId, mut command: Command) -> io::Result<Child> {
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = self.network.spawn_in_node(node, command)?;
-        let (stdin, stdout) =
-            (child.stdin.take().expect("the stream is piped"), child.stdout.take().expect("the stream is piped"));
+        let stdin = child.stdin.take().expect("the stream is piped");
+        let stdout = child.stdout.take().expect("the stream is piped");
         if let Err(error) = self.router.connect(node, stdin, stdout) {
             // The sandbox does not track this process yet, so it would not clean it up.
             child.kill()?;
@@ -175,7 +177,8 @@ impl System for Cluster {
     }
 
     fn machine(&self, kernel: Box<dyn Firewall>) -> Machine {
-        let (router, workload) = (self.router.clone(), Arc::clone(&self.workload));
+        let router = self.router.clone();
+        let workload = Arc::clone(&self.workload);
         let firewall = RouterFirewall { router: router.clone(), kernel };
         Machine::new(Box::new(firewall), self.nodes.clone()).with_operator(Arc::new(Prober { router, workload }))
     }

@@ -73,7 +73,8 @@ impl AssertionFiles {
             return;
         }
 
-        let (directory, mut state) = (self.root.join(source), self.lock());
+        let directory = self.root.join(source);
+        let mut state = self.lock();
         if let Err(error) = fs::create_dir_all(&directory) {
             state.assertions.add_error(format!("{} could not be created: {error}", directory.display()));
         }
@@ -121,7 +122,8 @@ fn follow(files: &Weak<AssertionFiles>) {
             let renamed = path.with_file_name(format!("{}.jsonl", state.renames));
             let is_new = name.to_string_lossy().starts_with(NEW_PREFIX);
             if is_new && state.renames < RENAMES_MAX && fs::rename(&path, &renamed).is_ok() {
-                (path, state.renames) = (renamed, state.renames + 1);
+                path = renamed;
+                state.renames += 1;
             }
             state.read(&source, path, false);
         }
@@ -140,7 +142,8 @@ impl State {
 
     fn read_new_lines(&mut self, source: &str, path: PathBuf, is_final: bool) -> io::Result<()> {
         let time = self.load_began.map_or(0, |began| began.elapsed().as_nanos() as u64);
-        let (mut file, offset) = (File::open(&path)?, self.offsets.entry(path).or_default());
+        let mut file = File::open(&path)?;
+        let offset = self.offsets.entry(path).or_default();
         // Reading a line twice changes nothing, and a truncated file may have grown to its old size.
         if is_final || file.metadata()?.len() < *offset {
             *offset = 0;
@@ -148,7 +151,8 @@ impl State {
         file.seek(SeekFrom::Start(*offset))?;
 
         let size = file.metadata()?.len();
-        let (mut lines, mut line) = (BufReader::new(file.take(size.saturating_sub(*offset))), Vec::new());
+        let mut lines = BufReader::new(file.take(size.saturating_sub(*offset)));
+        let mut line = Vec::new();
         while lines.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line)? > 0 {
             if line.len() as u64 == LINE_BYTES_MAX {
                 return Err(io::Error::other(format!("a line exceeds {} MiB", LINE_BYTES_MAX >> 20)));

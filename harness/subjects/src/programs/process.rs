@@ -33,8 +33,11 @@ pub(super) enum Order {
 /// Waits for a process that leads its own group, and follows the changing `order`. No process of the
 /// group survives. Returns the ending, and whether the group got SIGTERM.
 pub(super) async fn supervise(child: Child, order: impl Fn() -> Order) -> io::Result<(Ending, bool)> {
-    let (id, mut group) = (Pid::from_raw(child.id().cast_signed()), Group::of(child));
-    let (members, mut ending, mut is_signalled) = (Pid::from_raw(-id.as_raw()), None, false);
+    let id = Pid::from_raw(child.id().cast_signed());
+    let mut group = Group::of(child);
+    let members = Pid::from_raw(-id.as_raw());
+    let mut ending = None;
+    let mut is_signalled = false;
     let ending = loop {
         ending = ending.or(group.try_wait()?.map(|status| ending_of(status, is_signalled)));
         // A wrapper script dies of the signal at once, while its children may still have a result to report.
@@ -42,7 +45,9 @@ pub(super) async fn supervise(child: Child, order: impl Fn() -> Order) -> io::Re
             && let Ok(status @ (WaitStatus::Exited(..) | WaitStatus::Signaled(..))) =
                 waitpid(members, Some(WaitPidFlag::WNOHANG))
         {
-            if let (Some(Ending::Stopped), WaitStatus::Exited(_, code @ 1..SIGNAL_BASE)) = (&ending, status) {
+            if let Some(Ending::Stopped) = &ending
+                && let WaitStatus::Exited(_, code @ 1..SIGNAL_BASE) = status
+            {
                 ending = Some(Ending::Exited(code));
             }
         }

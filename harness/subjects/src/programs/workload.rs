@@ -75,7 +75,8 @@ impl Programs {
     ) -> anyhow::Result<Option<Programs>> {
         let Some(((spec, directory), stored)) = programs_of(plan).zip(plan.subject.as_ref()) else { return Ok(None) };
         let node = stored.node_for_programs(spec).context("no node serves clients")?;
-        let (place, seconds) = (operator.places.of(node), plan.phases.load_ms().div_ceil(1_000));
+        let place = operator.places.of(node);
+        let seconds = plan.phases.load_ms().div_ceil(1_000);
 
         let stop_file = assertions.root().join("stop");
         let output = output_directory(run).canonicalize()?;

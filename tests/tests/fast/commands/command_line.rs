@@ -221,7 +221,8 @@ fn a_history_is_streamed_under_a_memory_limit() {
 #[test]
 fn imported_histories_are_streamed_under_a_memory_limit() {
     let workdir = TestDirectory::new();
-    let (mut lines, mut lists) = (String::new(), String::new());
+    let mut lines = String::new();
+    let mut lists = String::new();
     for operation in 0..400_u64 {
         let (f, invoked, value) = match operation % 2 {
             0 => ("write", (operation + 1).to_string(), operation + 1),

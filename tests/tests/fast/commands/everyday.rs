@@ -14,7 +14,9 @@ fn verbosity_flags_control_the_output() {
         output.expect_code(0);
         output.stdout
     };
-    let (quiet, normal, verbose) = (run(&["-q"]), run(&[]), run(&["-v"]));
+    let quiet = run(&["-q"]);
+    let normal = run(&[]);
+    let verbose = run(&["-v"]);
     assert!(quiet.lines().count() == 1 && quiet.starts_with("verdict: as expected"), "{quiet}");
     assert!(normal.lines().count() <= 25 && normal.lines().all(|line| line.len() <= 100), "{normal}");
     assert!(normal.contains("\ndetails: hearsay show ") && !normal.contains("coverage probes"), "{normal}");

@@ -38,7 +38,8 @@ fn init_writes_nothing_if_one_of_its_files_exists() {
 #[test]
 fn list_is_short_by_default_and_complete_on_request() {
     let workdir = TestDirectory::new();
-    let (overview, all) = (workdir.run(&["list"]), workdir.run(&["list", "--all"]));
+    let overview = workdir.run(&["list"]);
+    let all = workdir.run(&["list", "--all"]);
     let has_row = |list: &ProcessOutput, name: &str| list.stdout.contains(&format!("\n  {name} "));
     assert!(has_row(&overview, "quickstart") && has_row(&overview, "etcd-power"), "{overview:?}");
     assert!(!has_row(&overview, "churn") && !has_row(&all, "crossing-prunes"), "{overview:?}");

@@ -35,7 +35,8 @@ fn check_with_script(script: &str, options: &CheckOptions) -> Verdict {
 fn check_with_limits(script: &str, options: &CheckOptions, limits: ProgramLimits) -> Verdict {
     reserve(Load::Light);
     let directory = tempfile::tempdir().expect("the directory can be created");
-    let (file, pid_file) = (directory.path().join("model.sh"), directory.path().join("number"));
+    let file = directory.path().join("model.sh");
+    let pid_file = directory.path().join("number");
     std::fs::write(&file, format!("echo $$ > {}\n{script}", pid_file.display())).expect("the script can be written");
     let verdict = judge_by_program(&format!("sh '{}'", file.display()), &small_case(), options, limits);
     let group = std::fs::read_to_string(&pid_file).expect("the script has started");

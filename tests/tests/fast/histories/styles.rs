@@ -23,7 +23,10 @@ fn expected() -> Vec<(String, Vec<String>, i32, String)> {
     let row = |line: &str| {
         let mut cells = line.split('\t');
         let mut next = || cells.next().unwrap_or_else(|| panic!("a cell is missing in `{line}`")).to_owned();
-        let (file, arguments, code, text) = (next(), next(), next(), next());
+        let file = next();
+        let arguments = next();
+        let code = next();
+        let text = next();
         let arguments = arguments.split_whitespace().map(str::to_owned).collect();
         (file, arguments, code.parse().expect("the exit code is a number"), text)
     };
@@ -169,7 +172,8 @@ fn json_verdicts_keep_their_fields() {
         let output = workdir.run(&["check", path, "--json", "--model", "linearizable"]);
         serde_json::from_str(&output.expect_code(0).stdout).expect("the output is one JSON object")
     };
-    let (native, imported) = (check_as_json(&native), check_as_json(&imported));
+    let native = check_as_json(&native);
+    let imported = check_as_json(&imported);
     assert_eq!(native["verdicts"][0]["verdict"]["checker"], "linearizable");
     assert_eq!(
         (&native["verdicts"][0]["expectation"], &native["problems"]),

@@ -126,7 +126,8 @@ fn test_code<'a>(name: &str, text: &'a str) -> (usize, &'a str) {
 #[test]
 fn tests_are_not_ignored_and_poll_instead_of_sleeping() {
     for path in files(&top(), ".rs") {
-        let (name, text) = (relative(&path), read(&path));
+        let name = relative(&path);
+        let text = read(&path);
         let (first, tests) = test_code(&name, &text);
         for (number, line) in (first..).zip(tests.lines()) {
             let ignored = line.trim_start().starts_with(concat!("#[", "ignore"));

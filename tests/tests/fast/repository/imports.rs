@@ -155,7 +155,8 @@ fn sibling_imports(modules: &Modules) -> BTreeSet<(Segments, Segments)> {
 fn cycles(modules: &Modules) -> Vec<String> {
     let imports = sibling_imports(modules);
     let reaches = |start: &Segments, goal: &Segments| {
-        let (mut visited, mut pending) = (BTreeSet::new(), vec![start]);
+        let mut visited = BTreeSet::new();
+        let mut pending = vec![start];
         while let Some(module) = pending.pop() {
             let next = imports.iter().filter(|(importer, imported)| importer == module && visited.insert(imported));
             pending.extend(next.map(|(_, imported)| imported));

@@ -77,7 +77,8 @@ fn many_seeds_give_the_same_hash_at_any_parallelism_and_only_failures_are_stored
     let store = tempfile::tempdir().unwrap();
     let many =
         |jobs: &str| short_stale_reads(store.path(), "violated", &["--seed", "1", "--seeds", "4", "--jobs", jobs]);
-    let ((code, one), (_, two)) = (many("1"), many("2"));
+    let (code, one) = many("1");
+    let (_, two) = many("2");
     assert_eq!((code, &one["runs"], &one["by_outcome"]["as-expected"]), (0, &4.into(), &4.into()), "{one}");
     assert_eq!(one["hash_of_all"], two["hash_of_all"]);
     assert_eq!(fs::read_dir(store.path()).unwrap().count(), 0, "passing runs are not stored");
@@ -124,7 +125,9 @@ fn a_cluster_too_large_for_processes_is_refused_before_anything_starts() {
 fn the_first_event_that_differs_between_two_processes_is_shown() {
     let store = tempfile::tempdir().unwrap();
     let path = |name: &str| store.path().join(name).to_str().unwrap().to_owned();
-    let (original, again, other) = (path("whole"), path("again"), path("other"));
+    let original = path("whole");
+    let again = path("again");
+    let other = path("other");
     let run = |arguments: &[&str]| hearsay(store.path(), arguments).1;
     let record = |events: &str| short_stale_reads(store.path(), "violated", &["--seed", "7", "--events", events]).1;
     let first = record(&original);

@@ -50,8 +50,8 @@ fn skew_beyond_the_grace_period_breaks_monotonic_reads_of_deleted_keys() {
 
 #[test]
 fn expiring_fallback_copies_lose_acknowledged_writes() {
-    let (cluster, workload) =
-        ("nodes: 6, replication: 2, sloppy: true, tombstone_grace: 2s", "register: {keys: 20, key_life: 1s}");
+    let cluster = "nodes: 6, replication: 2, sloppy: true, tombstone_grace: 2s";
+    let workload = "register: {keys: 20, key_life: 1s}";
     let faults = "kinds: [partition: {shapes: random-halves, for: 8s}]";
     assert_not_guaranteed("acknowledged-writes", &campaign(cluster, workload, faults));
 }
@@ -161,7 +161,8 @@ fn stored_runs_that_earlier_releases_passed_are_violations() {
 
 #[test]
 fn the_guarantees_of_a_level_depend_on_the_zones_of_the_clients() {
-    let (workdir, models) = (TestDirectory::new(), ["linearizable", "regular", "read-your-writes", "monotonic-reads"]);
+    let workdir = TestDirectory::new();
+    let models = ["linearizable", "regular", "read-your-writes", "monotonic-reads"];
     for (options, expected) in [
         ("--write local-quorum --read local-quorum --clients one-zone", [true, true, true, true]),
         ("--write local-quorum --read local-quorum", [false, false, true, true]),

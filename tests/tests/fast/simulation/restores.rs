@@ -66,7 +66,8 @@ fn a_stale_read_shrinks_to_the_restore_and_one_other_fault() {
     place.file("c.yaml", STALE);
     place.run(&["run", "c.yaml", "--sim", "--seed", "1"]).expect_code(1);
 
-    let (run, small) = (place.latest(), place.path().join("small"));
+    let run = place.latest();
+    let small = place.path().join("small");
     place.run(&["shrink", run.to_str().unwrap(), "--budget=10m", "--out", small.to_str().unwrap()]).expect_code(0);
     let shrunk = plan::Plan::load(&small.join("plan.yaml")).unwrap();
     assert!(shrunk.faults.iter().any(|planned| planned.fault.kind() == "restore"), "{}", shrunk.to_yaml());

@@ -70,7 +70,8 @@ fn a_stored_run_becomes_a_small_plan_that_replays() {
     let shrunk: Value = serde_json::from_str(&stdout).unwrap();
     assert_eq!((&shrunk["kept"], &shrunk["ended"]), (&0.into(), &"minimal".into()), "{shrunk}");
     assert_eq!(shrunk["before"], shrunk["after"]);
-    let (first, second) = (fs::read(&plan).unwrap(), fs::read(directory.path().join("again/plan.yaml")).unwrap());
+    let first = fs::read(&plan).unwrap();
+    let second = fs::read(directory.path().join("again/plan.yaml")).unwrap();
     assert!(first == second, "shrinking does not change a minimal plan");
 }
 

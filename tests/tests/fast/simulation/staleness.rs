@@ -17,7 +17,8 @@ fn a_run_without_a_bound_is_measured_but_not_checked() {
     assert!(measured["stale_share"].as_f64() > Some(0.01), "{measured}");
 
     let read = |name: &str| std::fs::read_to_string(workdir.path().join("store/latest").join(name)).expect(name);
-    let (text, page) = (read("report.txt"), read("report.html"));
+    let text = read("report.txt");
+    let page = read("report.html");
     assert!(text.contains("fresh with faults") && !text.contains("  staleness "), "{text}");
     assert!(page.contains("reads without faults") && page.contains("reads with faults"));
 

@@ -39,7 +39,8 @@ fn the_example_passes_and_its_bug_is_found_from_a_rust_test() {
         return;
     }
 
-    let (place, campaign) = (TestDirectory::new(), top().join("harness/subjects/examples/payments/campaign.yaml"));
+    let place = TestDirectory::new();
+    let campaign = top().join("harness/subjects/examples/payments/campaign.yaml");
     let run = |bug| run_campaign_with(place.hearsay(&[]), &campaign, &["--seed", "1", "--set", bug]);
     let report = run("bug=none").unwrap();
     assert_eq!(report.outcome, Outcome::AsExpected, "{}", hearsay::report::render(&report));

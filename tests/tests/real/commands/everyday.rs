@@ -97,7 +97,8 @@ fn real_and_simulated_seed_summaries_have_the_same_json_shape() {
             workdir.run(&[&["run", "strict.yaml", "--seed", "5", "--seeds", "2", "--json"], environment].concat());
         serde_json::from_str(&output.expect_code(2).stdout).expect("the output is one JSON object")
     };
-    let (real, simulated) = (result(&[]), result(&["--sim"]));
+    let real = result(&[]);
+    let simulated = result(&["--sim"]);
     for field in ["outcome", "exit_code", "finished", "by_outcome"] {
         assert!(!real[field].is_null() && real[field] == simulated[field], "{field}: {real} and {simulated}");
     }

@@ -26,7 +26,8 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Fixture {
-        let (user, cluster) = (TestDirectory::new(), TestDirectory::new());
+        let user = TestDirectory::new();
+        let cluster = TestDirectory::new();
         user.file("calm.yaml", &small_campaign("", "{warmup: 1s, converge_within: 30s}"));
         symlink(program(), cluster.path().join("hearsay")).unwrap();
         symlink(top().join("tests/tests/real/commands/kubectl.py"), cluster.path().join("kubectl")).unwrap();
@@ -89,7 +90,8 @@ fn parse(text: &str) -> Value {
 #[test]
 fn failed_runs_are_retrieved_and_replay_locally() {
     require!(python);
-    let (test, store) = (Fixture::new(), "Bob's \"<runs>\"");
+    let test = Fixture::new();
+    let store = "Bob's \"<runs>\"";
     let options = "--sim --seeds 3 --at-least 3 --json --junit junit.xml --html all.html --known known.json";
     let mut command = test.command(&format!("--shards 2 -- run {options} {FAILING}"));
     command.env("OCCUPIED_STORE", store);
@@ -386,7 +388,8 @@ fn the_printed_job_has_no_settings_and_only_the_privileges_that_it_needs() {
 #[test]
 fn bad_input_is_refused_before_anything_is_submitted() {
     require!(python);
-    let (test, random) = (Fixture::new(), RandomState::new());
+    let test = Fixture::new();
+    let random = RandomState::new();
     let noise: Vec<u8> = (0..140_000).flat_map(|number| random.hash_one(number).to_le_bytes()).collect();
     fs::write(test.user.path().join("noise"), noise).unwrap();
     test.user.file("explore-quickstart-2-of-2.json", "{");

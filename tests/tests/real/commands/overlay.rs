@@ -46,7 +46,8 @@ fn the_overlay_of_a_running_cluster_is_drawn_over_time() {
     }
 
     let render = |moments: &str| {
-        let (config, svg) = ("demo/n1.yaml", "overlay.svg");
+        let config = "demo/n1.yaml";
+        let svg = "overlay.svg";
         workdir.run(&["overlay", "--config", config, "--moments", moments, "--every", "0.5", "--svg", svg])
     };
     wait_for("one overlay of seven, and a broadcast at each", || {

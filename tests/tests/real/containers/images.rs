@@ -42,7 +42,8 @@ fn workspace() -> Option<TestDirectory> {
     }
 
     let place = TestDirectory::new();
-    let (directory, root) = (place.path(), place.path().join("root"));
+    let directory = place.path();
+    let root = place.path().join("root");
     let copy = |from: &str, to: &str| {
         let target = root.join(to.trim_start_matches('/'));
         fs::create_dir_all(target.parent().expect("the path has a parent"))

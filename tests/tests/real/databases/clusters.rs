@@ -55,7 +55,8 @@ fn serf_member_lists_follow_churn_unless_the_new_agents_stay_alone() {
     };
     run("serf", &keys("2m")).expect_code(0).expect_output("membership holds holds");
 
-    let (shipped, place) = (include_str!("../../../../workloads/subjects/serf.yaml"), TestDirectory::new());
+    let shipped = include_str!("../../../../workloads/subjects/serf.yaml");
+    let place = TestDirectory::new();
     let alone = "rejoin:\n  start: [serf, agent, '-node={node}', '-bind={address}', '-rpc-addr={address}:7373'] #";
     let subject = place.file("alone.yaml", &shipped.replace("rejoin:\n", alone));
     let ended = run(&format!("{subject:?}"), &keys("1s"));

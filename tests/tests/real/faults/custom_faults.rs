@@ -83,7 +83,9 @@ fn an_upgrade_restarts_the_nodes_in_turn_and_lasts() {
     let labels: Vec<String> = spans.iter().map(|span| format!("{} {}", span["node"], span["version"])).collect();
     assert_eq!(labels.join(", ").replace('"', ""), "n1 db 1.0, n1 db <2.0>, n2 db 1.0, n2 db <2.0>");
     let time = |value: &Value| value.as_u64().expect("the time is an integer");
-    let (window, first, second) = (&report["faults"][0], time(&spans[1]["from"]), time(&spans[3]["from"]));
+    let window = &report["faults"][0];
+    let first = time(&spans[1]["from"]);
+    let second = time(&spans[3]["from"]);
     assert!(time(&window["from"]) < first && first + 300_000_000 < second && second < time(&window["to"]));
     assert!(stored(&place, "report.html").contains("db &lt;2.0&gt;"));
 }

@@ -82,7 +82,8 @@ fn a_backup_holds_the_unsynced_mapped_pages_of_its_moment() {
         let log = &output.expect_code(0).stdout;
         let (before, after) = log.rsplit_once("found ").unwrap();
         let number = |text: &str| text.lines().next().unwrap().parse::<u64>().unwrap();
-        let (reached, found) = (number(before.rsplit_once("counted ").unwrap().1), number(after));
+        let reached = number(before.rsplit_once("counted ").unwrap().1);
+        let found = number(after);
         assert!((5..reached - 1).contains(&found), "{disks}: found {found} after counting to {reached}");
     }
 }

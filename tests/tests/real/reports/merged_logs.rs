@@ -14,7 +14,8 @@ const SHORT_PHASES: &str = "{warmup: 1s, faults: 0s, healed: 1s}";
 /// Creates a subject whose nodes run the shell code `on_start`, and then the server of `hearsay init`. The
 /// server executes the Python statement `on_write` in every write.
 pub(crate) fn subject(on_start: &str, on_write: &str, subject_keys: &str, campaign_keys: &str) -> TestDirectory {
-    let (place, examples) = (TestDirectory::new(), top().join("harness/src/cli/init"));
+    let place = TestDirectory::new();
+    let examples = top().join("harness/src/cli/init");
     let write = "store.write(key, value)";
     place.file("server.py", &read(&examples.join("server.py")).replace(write, &format!("{write}; {on_write}")));
     place.file("client.py", &read(&examples.join("client.py")));

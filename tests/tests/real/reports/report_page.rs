@@ -119,8 +119,8 @@ fn the_run_report_is_interactive() {
     browser.script("document.querySelector('.violation button').click()");
     let index = &broken["operations"][0];
     let at = browser.script(&LOCATE_OPERATION.replace("INDEX", &index.to_string()));
-    let (x, y) =
-        (at["x"].as_f64().expect("the coordinate is a number"), at["y"].as_f64().expect("the coordinate is a number"));
+    let x = at["x"].as_f64().expect("the coordinate is a number");
+    let y = at["y"].as_f64().expect("the coordinate is a number");
     let marked = browser.script(&format!(
         "const lanes = document.getElementById('lanes'), area = lanes.getBoundingClientRect(), scale = lanes.width / area.width;
          const color = getComputedStyle(document.documentElement).getPropertyValue('--mark').trim();
@@ -142,8 +142,8 @@ fn the_run_report_is_interactive() {
         "const plot = document.querySelector('.plot'); plot.scrollIntoView({block: 'center'});
          const area = plot.getBoundingClientRect(); return [area.left + 0.8 * area.width, area.top + 40]",
     );
-    let (x, y) =
-        (at[0].as_f64().expect("the coordinate is a number"), at[1].as_f64().expect("the coordinate is a number"));
+    let x = at[0].as_f64().expect("the coordinate is a number");
+    let y = at[1].as_f64().expect("the coordinate is a number");
     let is_framed = || browser.script(frame).as_f64().is_some_and(|left| (left - x).abs() < 30.0);
     assert!(!is_framed());
     browser.click(x, y);

@@ -93,7 +93,8 @@ fn nodes_have_their_own_names_and_temporary_files() {
         fs::set_permissions(library.path(), fs::Permissions::from_mode(0o755)).expect("the mode changes");
         fs::write(library.path().join("names.py"), NAMES).expect("the script is written");
         fs::write(library.path().join("traces.py"), TRACES).expect("the script is written");
-        let (library, trace) = (library.path().display(), unique_name(&place));
+        let library = library.path().display();
+        let trace = unique_name(&place);
 
         // The client always connects to n1, because the check expects the same data from both nodes.
         place.file("client.py", &read(&place.path().join("client.py")).replace("request[\"address\"]", "\"n1\""));
@@ -243,7 +244,8 @@ fn syncfs_of_another_file_system_makes_nothing_durable() {
 fn run_without_seccomp(mut command: Command) -> ProcessOutput {
     // The filter applies only to this thread and its child processes.
     let thread = std::thread::spawn(move || {
-        let (default_action, arch_mismatch_action) = (FilterAction::Allow, FilterAction::Allow);
+        let default_action = FilterAction::Allow;
+        let arch_mismatch_action = FilterAction::Allow;
         let mut filter = Filter::new(FilterArgs { default_action, arch_mismatch_action, ..FilterArgs::default() });
         let refuse = FilterAction::Errno { errno: nix::libc::ENOSYS as u16 };
         filter.add_syscall_group(&[nix::libc::SYS_seccomp as u32], refuse);
@@ -259,7 +261,8 @@ fn run_without_seccomp(mut command: Command) -> ProcessOutput {
 fn without_seccomp_a_violation_after_a_power_cut_is_unknown() {
     require!(python, fuse);
 
-    let (place, reason) = (mapped_server("libc.syncfs(file)"), "the seccomp system call failed");
+    let place = mapped_server("libc.syncfs(file)");
+    let reason = "the seccomp system call failed";
     run_without_seccomp(campaign(&place, "power-cut")).expect_code(2).expect_output(reason);
     assert_eq!(report_with(&place, reason)["verdicts"][0]["verdict"]["judgement"], "unknown");
     place.run(&["check", "store/latest"]).expect_code(2).expect_output(reason);

@@ -56,7 +56,8 @@ pub(super) fn faults(FailedRun { plan, report, .. }: &FailedRun) -> Vec<Event> {
     for (planned, fault) in report.faults.iter().filter_map(|fault| {
         Some((plan.faults.iter().find(|planned| planned.id == fault.id)?, Some(fault).filter(|it| !it.left_out)?))
     }) {
-        let (id, Some(from)) = (|| fault.id.clone(), fault.from) else { continue };
+        let Some(from) = fault.from else { continue };
+        let id = || fault.id.clone();
         let is_aimed = plan.at_leader || plan.leader_faults.contains(&fault.id);
         let target = (is_aimed && planned.fault.only_node().is_some()).then_some(NodeChoice::Leader);
 

@@ -35,8 +35,10 @@ pub(super) fn scenario(run: &FailedRun, anomaly: &Anomaly, mut events: Vec<Event
     allow_refusals(anomaly, &mut events);
     let mut plan = run.plan.changed(|plan| {
         plan.steps = steps(&events, timing);
-        (plan.at_leader, plan.record_events) = (false, false);
-        (plan.calibration, plan.speed) = (None, None);
+        plan.at_leader = false;
+        plan.record_events = false;
+        plan.calibration = None;
+        plan.speed = None;
         if let Some(preload) = &mut plan.preload {
             // The defaults depend on the length of the run and on the speed of the system.
             preload.keys = run.records.facts.iter().flat_map(|it| &it.preload).fold(preload.keys, |_, it| it.keys);
@@ -150,7 +152,8 @@ fn rounded(pause_ms: u64) -> u64 {
 fn follow_leader(run: &FailedRun, events: &mut [Event]) {
     let mut aimed = events.iter().filter(|event| matches!(event.task, Task::Inject { target: Some(_), .. }));
     let (Some(injection), None) = (aimed.next(), aimed.next()) else { return };
-    let (time, Some(id)) = (injection.from, injection.fault().cloned()) else { return };
+    let time = injection.from;
+    let Some(id) = injection.fault().cloned() else { return };
     let Some(leader) = run.leader_at(&id) else { return };
 
     for event in events {

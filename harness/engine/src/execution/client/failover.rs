@@ -47,7 +47,8 @@ impl Health {
 impl Failover {
     /// Returns the routes of a plan whose clients can fail over.
     pub fn from_plan(plan: &Plan) -> Option<Failover> {
-        let (delay_ns, mut zones) = (plan.zones.failover_ms?.saturating_mul(NS_PER_MS), plan.zones.clone());
+        let delay_ns = plan.zones.failover_ms?.saturating_mul(NS_PER_MS);
+        let mut zones = plan.zones.clone();
         zones.list.iter_mut().for_each(|zone| zone.nodes.retain(|node| plan.serves_clients(*node)));
         let health = |zone: &Zone| Health { usable: zone.nodes.clone(), noticed_at: 0, was_avoided: false };
         let health = zones.list.iter().map(health).collect();
@@ -62,7 +63,8 @@ impl Failover {
         for (zone, health) in zones.list.iter().zip(health) {
             let usable: Vec<NodeId> = zone.nodes.iter().copied().filter(is_usable).collect();
             if usable.is_empty() != health.usable.is_empty() {
-                (health.was_avoided, health.noticed_at) = (health.is_avoided(now), now.saturating_add(*delay_ns));
+                health.was_avoided = health.is_avoided(now);
+                health.noticed_at = now.saturating_add(*delay_ns);
             }
             health.usable = usable;
         }

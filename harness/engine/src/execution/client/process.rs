@@ -253,7 +253,8 @@ impl ClientProcess {
 
     /// Decodes the number in a register's value.
     fn number(&self, value: &Value) -> Result<u64, String> {
-        let (bytes, min_bytes) = (value.0.len(), self.settings.value_bytes);
+        let bytes = value.0.len();
+        let min_bytes = self.settings.value_bytes;
         let too_short = || format!("{bytes} bytes, and no client wrote less than {min_bytes}");
         if bytes < min_bytes { Err(ReplyError::CorruptReply.encode(too_short())) } else { decode_value(value) }
     }

@@ -33,16 +33,15 @@ fn requests_carry_the_required_primaries() {
         });
         client.complete(Err(CallError::NotSent("it is only asked".to_owned())));
     }
-    let (read, write) = ((Level::Quorum, Some(Level::Two)), (Level::All, Some(Level::One)));
+    let read = (Level::Quorum, Some(Level::Two));
+    let write = (Level::All, Some(Level::One));
     assert_eq!(requests, [(read.0, read.1, false), (write.0, write.1, true), (write.0, write.1, false)]);
 }
 
 #[test]
 fn a_write_carries_the_context_of_the_clients_last_read_of_the_key() {
-    let (read, write) = (
-        operation(0, Action::Read { key: "k7".to_owned() }),
-        operation(1, Action::Write { key: "k7".to_owned(), value: 3 }),
-    );
+    let read = operation(0, Action::Read { key: "k7".to_owned() });
+    let write = operation(1, Action::Write { key: "k7".to_owned(), value: 3 });
     let again = PlannedOperation { at_ms: 2, ..write.clone() };
     let mut client = ClientProcess::new(2, 5, SETTINGS, VecDeque::from([read, write, again]));
     let started = |next: Next| match next {

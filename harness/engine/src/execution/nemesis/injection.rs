@@ -56,7 +56,8 @@ impl Nemesis<'_> {
             return Ok(());
         }
 
-        let (id, fault) = (&planned.id, &self.fault(index).clone());
+        let id = &planned.id;
+        let fault = &self.fault(index).clone();
         let mut report = self.new_report(index);
 
         let only_target = self.probe.non_members.borrow().only_target_of(fault);
@@ -140,7 +141,8 @@ impl Nemesis<'_> {
             return self.abandon(index).await;
         }
         let Some(injected) = self.ledger.injected.remove(&index) else { return Ok(()) };
-        let (id, fault) = (&self.plan.faults[index].id, &self.fault(index).clone());
+        let id = &self.plan.faults[index].id;
+        let fault = &self.fault(index).clone();
         look_for_hints(self.context()).await;
         let mut evidence = self.probe.injector.heal(self.environment.primitives(), id).await?;
         self.resume_calm();
@@ -222,7 +224,8 @@ impl Nemesis<'_> {
         };
         report.heal_evidence = format!("{}; {text}", report.heal_evidence);
         if let Some(late) = &late {
-            (report.bit, report.bit_evidence) = (true, self.fault(index).effect_summary(late, None));
+            report.bit = true;
+            report.bit_evidence = self.fault(index).effect_summary(late, None);
         }
         if let Err(error) = self.log(&report, step, late.as_ref(), Some(&text)) {
             // The report keeps the result. An unwritable store ends the run when the history fails.

@@ -94,7 +94,8 @@ impl Nemesis<'_> {
     /// Waits for the trigger of a fault, and moves the fault to the node on which it fired. Returns
     /// whether it fired.
     pub(super) async fn await_trigger(&mut self, index: usize) -> HarnessResult<bool> {
-        let (primitives, planned) = (self.environment.primitives(), &self.plan.faults[index]);
+        let primitives = self.environment.primitives();
+        let planned = &self.plan.faults[index];
         let trigger = self.triggers.planned[&index].clone();
         let report = self.new_report(index);
         self.log(&report, "armed", None, Some(&trigger.event.to_string()))?;
@@ -156,7 +157,8 @@ impl Nemesis<'_> {
     /// Swaps two nodes in a fault. If it begins a chain of overlapping or adjacent faults that
     /// depends on the system, they swap in the entire chain, so that each node keeps its part in it.
     pub(super) fn exchange(&mut self, index: usize, one: NodeId, other: NodeId) {
-        let (mut chain, mut until_ms) = (vec![index], self.plan.faults[index].until_ms());
+        let mut chain = vec![index];
+        let mut until_ms = self.plan.faults[index].until_ms();
         for (later, planned) in self.plan.faults.iter().enumerate().skip(index + 1) {
             if planned.at_ms <= until_ms && !planned.fault.is_background() {
                 chain.push(later);

@@ -153,7 +153,9 @@ impl Nemesis<'_> {
 
         // An overlapping fault may keep a node from serving, so the node gets only the time to start.
         let is_overlapped = !self.obstructing().is_empty();
-        let (probe, pace, absent) = (self.probe, self.environment.pace(), self.probe.active().absent);
+        let probe = self.probe;
+        let pace = self.environment.pace();
+        let absent = self.probe.active().absent;
         // A client is much quicker than a probe, but it may have used another node instead of one that is down.
         let serves = |node: NodeId, Returning { since, is_starting }: Returning| {
             probe.has_answered_since(node, since)
@@ -221,7 +223,8 @@ impl Nemesis<'_> {
 
         let ready = members.into_iter().filter(|node| Some(*node) != target).collect();
         let required = Requirements { ready, ..Requirements::default() };
-        let (probe, limit) = (self.probe, Duration::from_nanos(self.limit()));
+        let probe = self.probe;
+        let limit = Duration::from_nanos(self.limit());
         let Some(proof) = self.wait_for(wait, probe.prove(&required, limit)).await else { return Ok(Ok(())) };
         Ok(proof.map(drop).map_err(Obstacle::NotReady))
     }
@@ -286,7 +289,8 @@ impl Nemesis<'_> {
     pub(super) fn report_waits(&self, outcome: &mut RunOutcome) {
         if !self.waits.silent.is_empty() && self.ledger.reports.values().all(|report| report.healed || report.left_out)
         {
-            let (nodes, seconds) = (list(self.waits.silent.iter()), self.waits.limit.as_secs());
+            let nodes = list(self.waits.silent.iter());
+            let seconds = self.waits.limit.as_secs();
             let message = format!("later faults began while {nodes} had not served for {seconds} s; {LIMIT_HELP}");
             outcome.problem(ProblemKind::HealNotProven, message);
         }

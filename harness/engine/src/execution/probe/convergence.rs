@@ -164,7 +164,8 @@ mod tests {
 
     #[test]
     fn equal_copies_on_all_replicas_have_converged() {
-        let (x, gone) = (entry("x", 5, Some("7")), entry("y", 6, None));
+        let x = entry("x", 5, Some("7"));
+        let gone = entry("y", 6, None);
         let all = scans([&[&x, &gone], &[&x, &gone], &[]]);
         assert_eq!(differing(&all, 2, false), [""; 0]);
         let (entries, unreachable) = final_entries(&all, DataKind::Register);
@@ -174,7 +175,8 @@ mod tests {
 
     #[test]
     fn differences_are_reported() {
-        let (new, old) = (entry("x", 5, Some("7")), entry("x", 4, Some("6")));
+        let new = entry("x", 5, Some("7"));
+        let old = entry("x", 4, Some("6"));
         let all = scans([&[&new], &[&old], &[]]);
         assert_eq!(differing(&all, 2, false), ["x: n1 holds 7 (stamp 5), n2 holds 6 (stamp 4)"]);
         let all = scans([&[&new], &[], &[]]);

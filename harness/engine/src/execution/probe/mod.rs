@@ -287,7 +287,8 @@ impl<'a> ClusterProbe<'a> {
     /// recovery. The faults must then end without waiting for the result.
     pub(crate) async fn poll_until_met(&self, required: &Requirements, within: Duration, counts_faults: bool) -> Proof {
         let began = self.primitives.now();
-        let (mut counted, mut previous) = (0, began);
+        let mut counted = 0;
+        let mut previous = began;
         loop {
             let was_calm = self.injector.in_force().is_empty();
             let missing = self.poll(required, began).await;
@@ -396,7 +397,8 @@ impl<'a> ClusterProbe<'a> {
     /// # Errors
     /// Returns the requirements that were still unmet after `within`.
     pub async fn wait_until_healthy(&self, within: Duration) -> Proof {
-        let (all, settled) = (self.nodes.clone(), self.non_members.borrow().changes());
+        let all = self.nodes.clone();
+        let settled = self.non_members.borrow().changes();
         let required =
             Requirements { ready: all.clone(), linked: all.clone(), reached: all, settled, ..Requirements::default() };
         self.prove(&required, within).await

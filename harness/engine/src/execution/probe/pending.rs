@@ -140,7 +140,8 @@ fn describe_lagging_nodes(differing: &[DifferingKey<'_>]) -> Vec<String> {
         });
         let listed_keys = listed_keys.collect::<Vec<_>>().join(", ");
         let more = and_more(keys.len().saturating_sub(KEYS_NAMED_MAX));
-        let (are, behind) = (if behind.len() == 1 { "is" } else { "are" }, list(behind.iter()));
+        let are = if behind.len() == 1 { "is" } else { "are" };
+        let behind = list(behind.iter());
         let than = if ahead.is_empty() { "a node that is not a replica".to_owned() } else { list(ahead.iter()) };
         format!("{behind} {are} behind {than} on {}: {listed_keys}{more}.", counted(keys.len() as u64, "key"))
     });
@@ -276,7 +277,9 @@ mod tests {
 
     #[test]
     fn keys_links_and_exchanges_are_named_with_their_nodes() {
-        let (old, new, gone) = (entry("k1", 4, Some(6)), entry("k1", 5, Some(7)), entry("k2", 9, None));
+        let old = entry("k1", 4, Some(6));
+        let new = entry("k1", 5, Some(7));
+        let gone = entry("k2", 9, None);
         let scans = scans([&[new.clone(), gone.clone()], &[new, gone], &[old]]);
         let mut seen = statuses([1, 1, 2], 10);
         seen.get_mut(&n(3)).unwrap().as_mut().unwrap().peers[0].linked = false;

@@ -33,7 +33,8 @@ impl Neighbourhood {
         if plan.spares == 0 && !plan.faults.iter().any(|planned| planned.fault.changes_ring()) {
             return Neighbourhood::on(&plan.ring_of(&plan.cluster.members));
         }
-        let (cluster, nodes) = (&plan.cluster, all_nodes(plan));
+        let cluster = &plan.cluster;
+        let nodes = all_nodes(plan);
         let all_share = |ring: &Ring| {
             let members: Vec<NodeId> = ring.members().collect();
             members.iter().all(|&node| ring.neighbours(node).len() + 1 == members.len())

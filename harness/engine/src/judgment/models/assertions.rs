@@ -21,7 +21,8 @@ impl Assertions {
         const NAMED_MAX: usize = 10;
         let missed = self.by_message.iter().filter(|(_, assertion)| assertion.reached == Some(false));
         let names = Vec::from_iter(missed.clone().take(NAMED_MAX).map(|(message, _)| format!("`{message}`")));
-        let (count, names) = (missed.count(), names.join(", "));
+        let count = missed.count();
+        let names = names.join(", ");
         let rest = if count > NAMED_MAX { ", and others in facts.json" } else { "" };
         (count > 0).then(|| format!("this run left {} untested: {names}{rest}", counted(count as u64, "assertion")))
     }

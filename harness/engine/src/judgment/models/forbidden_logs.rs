@@ -83,7 +83,8 @@ impl LogChecker {
     pub fn from_plan(plan: &Plan, first_line: u64) -> Result<LogChecker, String> {
         let password = plan.subject.as_ref().map(|subject| subject.password()).transpose();
         let password = password.map_err(|error| error.to_string())?.flatten();
-        let (mut logs, mut findings) = (SortedMap::new(), Findings { password, ..Findings::default() });
+        let mut logs = SortedMap::new();
+        let mut findings = Findings { password, ..Findings::default() };
         // Nodes with the same patterns have consecutive numbers, and share a compiled matcher.
         let mut previous = None;
         for node in all_nodes(plan).into_iter().chain(plan.subject.iter().flat_map(|subject| subject.job_nodes())) {
@@ -285,10 +286,12 @@ fn kind_of(pattern: &str) -> String {
 fn excerpt(line: &str, offset: usize, password: Option<&Password>) -> String {
     // Redaction comes first, because cutting the line could split the password.
     let redact = |text: &str| password.map_or_else(|| text.to_owned(), |password| password.redact(text));
-    let (offset, line) = (redact(&line[..offset]).len(), redact(line));
+    let offset = redact(&line[..offset]).len();
+    let line = redact(line);
     let from = line.floor_char_boundary(offset.saturating_sub(SHOWN_BYTES.0));
     let to = line.floor_char_boundary(offset + SHOWN_BYTES.1);
-    let (before, after) = (if from > 0 { "[...] " } else { "" }, if to < line.len() { " [...]" } else { "" });
+    let before = if from > 0 { "[...] " } else { "" };
+    let after = if to < line.len() { " [...]" } else { "" };
     format!("{before}{}{after}", escape_controls(&line[from..to]))
 }
 

@@ -44,8 +44,9 @@ fn only_a_mark_ends_a_session_in_a_new_run() {
 
 #[test]
 fn a_session_ends_only_with_the_state_of_its_client() {
-    let (shared, killed, exited) =
-        (r#"{"program": ["c"], "shared": true}"#, "no response within 5 ms", "the client program exited");
+    let shared = r#"{"program": ["c"], "shared": true}"#;
+    let killed = "no response within 5 ms";
+    let exited = "the client program exited";
     let reads = "p4 r x=1 [7160..7170]\np4 r x=2 [7180..7190]\np1 r x=2 [7200..7210]\np1 r y [7300..] info\np11 r x=1 [7400..7410]";
     for (client, keys, error, expected) in [
         (PROGRAM, "", "timed out", Judgement::Violated),

@@ -188,7 +188,8 @@ fn a_go_panic_is_a_crash_but_its_exit_code_alone_is_not() {
 #[test]
 fn a_failure_of_the_harness_explains_only_its_consequences() {
     let mut passed = violated("set", "");
-    (passed.verdict.judgement, passed.outcome) = (Judgement::Holds, AsExpected);
+    passed.verdict.judgement = Judgement::Holds;
+    passed.outcome = AsExpected;
     let verdicts = [passed, violated("set", "lost"), violated("forbidden-logs", "logged-error")];
 
     for (fact, expected) in [
@@ -203,7 +204,8 @@ fn a_failure_of_the_harness_explains_only_its_consequences() {
 #[test]
 fn an_unwritable_history_explains_a_missing_violation_but_not_a_forbidden_line() {
     let mut not_found = violated("set", "");
-    (not_found.expectation, not_found.verdict.judgement) = (Expectation::Violated, Judgement::Holds);
+    not_found.expectation = Expectation::Violated;
+    not_found.verdict.judgement = Judgement::Holds;
 
     for (verdict, expected) in [(not_found, HarnessFailed), (violated("forbidden-logs", "logged-error"), Violation)] {
         let problem = Problem { kind: ProblemKind::Harness, message: "cannot write the history".to_owned() };

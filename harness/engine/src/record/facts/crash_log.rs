@@ -72,7 +72,8 @@ impl<'a> CrashLog<'a> {
 
     /// Returns the relevant lines for a report.
     pub fn excerpt(&self) -> String {
-        let (mut text, mut next) = (Vec::new(), 0);
+        let mut text = Vec::new();
+        let mut next = 0;
         for &index in &self.relevant {
             text.extend((index > next).then(|| format!("[{} lines omitted]", index - next)));
             text.push(shorten(self.lines[index]));

@@ -28,7 +28,8 @@ impl Exit {
     /// Classifies the exit of a process. `status` is as the standard library prints it. `last_output`
     /// is the part of `log` after the request to stop, or all of it if there was no request.
     pub fn of_process(node: NodeId, status: &str, log: &CrashLog<'_>, last_output: &str, message: String) -> Exit {
-        let (severity, crash) = (Severity::of_status(status, || last_output), crash_message(last_output));
+        let severity = Severity::of_status(status, || last_output);
+        let crash = crash_message(last_output);
         // A program that died of an invalid instruction had no chance to say why.
         let error = crash.or_else(|| log.final_error().filter(|_| severity != Severity::Bug));
         let errors = error.into_iter().chain(error.and_then(|error| root_cause(last_output, error)));
@@ -71,7 +72,8 @@ fn constant_words(line: &str) -> Option<String> {
 }
 
 fn without_numbers(text: &str) -> String {
-    let (mut normalized, mut is_address) = (String::new(), false);
+    let mut normalized = String::new();
+    let mut is_address = false;
     for c in text.trim().chars() {
         is_address = (is_address && c.is_ascii_hexdigit()) || (c == 'x' && normalized.ends_with('#'));
         if !c.is_ascii_digit() && !is_address {

@@ -184,7 +184,8 @@ pub(super) fn crash_location(log: &str, message: &str) -> Option<String> {
     rust.into_iter().chain(python).chain(others).filter(is_own).find_map(|frame| {
         frame.replace("\", line ", ":").split([' ', '\t', '/', '(', ')', '"', ',']).find_map(|word| {
             let mut parts = word.split(':');
-            let (file, line) = (parts.next()?, parts.next()?.parse::<u32>().ok()?);
+            let file = parts.next()?;
+            let line = parts.next()?.parse::<u32>().ok()?;
             file.contains(char::is_alphabetic).then(|| format!("{file}:{line}"))
         })
     })

@@ -69,7 +69,8 @@ fn reveals_conflicts(subject: &Subject) -> bool {
 }
 
 fn outage(plan: &Plan, fault: &Fault) -> Outage {
-    let (mut outage, active) = (Outage::default(), ActiveFaults::combined([fault]));
+    let mut outage = Outage::default();
+    let active = ActiveFaults::combined([fault]);
     if fault.is_down_throughout() {
         outage.down = active.down.iter().map(|node| node.0).collect();
     }

@@ -92,7 +92,8 @@ pub(crate) fn clocks_by_node(plan: &Plan, case: &Case, semantics: &Semantics) ->
 
 /// Returns the lowest timestamp that a correct Hearsay node can have given to each write and delete.
 pub(super) fn lowest_versions(plan: &Plan, case: &Case, semantics: &Semantics) -> Option<BTreeMap<OpIndex, u64>> {
-    let (start, clocks) = (semantics.start_version?, clocks_by_node(plan, case, semantics)?);
+    let start = semantics.start_version?;
+    let clocks = clocks_by_node(plan, case, semantics)?;
     let restarts: SortedSet<_> =
         plan.faults.iter().filter(|planned| planned.fault.restarts()).map(|planned| &planned.id).collect();
     let has_restart = |from, to| {
@@ -101,7 +102,8 @@ pub(super) fn lowest_versions(plan: &Plan, case: &Case, semantics: &Semantics) -
 
     let mut first_uses = SortedMap::new();
     let lowest = |change: &Operation| {
-        let (node, end) = (change.node.as_deref()?.strip_prefix('n')?.parse().ok()?, change.acknowledged());
+        let node = change.node.as_deref()?.strip_prefix('n')?.parse().ok()?;
+        let end = change.acknowledged();
         let time = clocks.get(&node).map_or(change.invoked, |clock| clock.earliest(change.invoked, end));
         // The time 0 stands for every time before the run.
         let mut lowest = if time == 0 { 0 } else { start.saturating_add(time) };
@@ -127,7 +129,8 @@ pub(super) fn replacements(observations: &[Observation]) -> BTreeMap<String, Vec
         items.iter().filter_map(|item| if let Item::Value(key, value) = item { Some((key, *value)) } else { None })
     }
 
-    let (mut replacements, mut running) = (BTreeMap::<String, Vec<_>>::new(), BTreeSet::new());
+    let mut replacements = BTreeMap::<String, Vec<_>>::new();
+    let mut running = BTreeSet::new();
     let mut previous_faults = None;
     for observation in observations {
         match observation {

@@ -62,7 +62,8 @@ fn real(nodes: u16) -> Result<Section, String> {
 /// Compares the latencies of metadata and data at the quantile `share`. `half_back_ms` is the time
 /// until half of the missed data was repaired.
 fn compare_latencies(nodes: u16, share: f64, metadata_ms: &[f64], data_ms: &[f64], half_back_ms: f64) -> Vec<Figure> {
-    let (metadata, data) = (Latencies::at(metadata_ms, share), Latencies::at(data_ms, share));
+    let metadata = Latencies::at(metadata_ms, share);
+    let data = Latencies::at(data_ms, share);
     let new = Figure::new(
         1,
         &format!("p{:.0} latency, metadata vs. data", share * 100.0),

@@ -68,7 +68,9 @@ pub(super) async fn measure(nodes: u16, settings: ClusterConfig) -> Result<RealL
     // With one range per node, it is quick to find keys that two given nodes both hold.
     let settings = ClusterConfig { members, vnodes: 1, ..settings };
     let pair = Pair::from_config(&settings);
-    let (away, missed, new_keys) = (pair.away, pair.keys("k", KEYS), pair.keys("m", PAIRS));
+    let away = pair.away;
+    let missed = pair.keys("k", KEYS);
+    let new_keys = pair.keys("m", PAIRS);
     let mut cluster = LocalCluster::start_with(nodes, settings).await?;
     let first = cluster.connect(FIRST).await?;
     cluster.kill(away);
@@ -96,10 +98,12 @@ async fn measure_pairs(first: &ClientConnection, away: &ClientConnection, to_wri
     let mut result = RealLanes::default();
     let mut published: Vec<(MessageId, Instant)> = Vec::new();
     let mut written: Vec<(Key, Instant)> = Vec::new();
-    let (mut to_write, begun) = (to_write.iter(), Instant::now());
+    let mut to_write = to_write.iter();
+    let begun = Instant::now();
     let mut next = begun;
     while !to_write.as_slice().is_empty() || !published.is_empty() || !written.is_empty() {
-        let (broadcast_count, values) = (published.len(), written.len());
+        let broadcast_count = published.len();
+        let values = written.len();
         ensure!(
             begun.elapsed() < PHASE_TIMEOUT,
             "{broadcast_count} broadcasts and {values} writes did not arrive within {PHASE_TIMEOUT:?}"

@@ -17,7 +17,8 @@ pub(crate) const CLAIM: Claim = Claim {
 /// simulates one broadcast; its last argument enables anti-entropy (periodic background repair).
 fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real {
-        let (direct, plumtree) = (real_measurement(options, "direct")?, real_measurement(options, "plumtree")?);
+        let direct = real_measurement(options, "direct")?;
+        let plumtree = real_measurement(options, "plumtree")?;
         let others = f64::from(direct.nodes) - 1.0;
         let mut figures = vec![
             Figure::new(
@@ -70,10 +71,8 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
     let cost = Section { title, measured: table(&rows), figures };
 
     let nodes = max_nodes;
-    let (without_anti_entropy, with_anti_entropy) = (
-        spread(way("direct"), nodes, 1, Trouble::OriginDies, false),
-        spread(way("direct"), nodes, 1, Trouble::OriginDies, true),
-    );
+    let without_anti_entropy = spread(way("direct"), nodes, 1, Trouble::OriginDies, false);
+    let with_anti_entropy = spread(way("direct"), nodes, 1, Trouble::OriginDies, true);
     let plumtree = spread(way("plumtree"), nodes, 1, Trouble::OriginDies, false);
     let half = f64::from(nodes) / 2.0;
     let figures = vec![

@@ -60,7 +60,9 @@ fn plumtree(max_nodes: u16) -> (Measured, Vec<Figure>) {
         let runs: Vec<Series> = (1..=seeds).map(|seed| series(nodes, seed, has_many_senders)).collect();
         let mean = |figure: fn(&Series) -> f64| runs.iter().map(figure).sum::<f64>() / runs.len() as f64;
         let missed: usize = runs.iter().map(|run| run.missed).sum();
-        let (redundancy, hop, ms) = (mean(|run| run.redundancy), mean(|run| run.last_hop), mean(|run| run.duration_ms));
+        let redundancy = mean(|run| run.redundancy);
+        let hop = mean(|run| run.last_hop);
+        let ms = mean(|run| run.duration_ms);
 
         let scenario = format!("{nodes} nodes, {}", if has_many_senders { "many senders" } else { "one sender" });
         let control = format!("{:.1} messages, {:.0} bytes", mean(|run| run.control), mean(|run| run.control_bytes));

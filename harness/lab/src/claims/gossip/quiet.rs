@@ -53,7 +53,8 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         let mean = |figure: fn(&crate::gossip_sim::Outcome) -> f64| {
             outcomes.iter().map(figure).sum::<f64>() / outcomes.len() as f64
         };
-        let (last, quiet) = (mean(|outcome| outcome.last), mean(|outcome| outcome.quiet));
+        let last = mean(|outcome| outcome.last);
+        let quiet = mean(|outcome| outcome.quiet);
         let missed = mean(|outcome| outcome.residue) * 1_000.0;
         rows.push(vec![format!("{k}"), format!("{missed:.2}"), format!("{last:.1}"), format!("{quiet:.1}")]);
         figures.push(Figure::new(

@@ -22,7 +22,8 @@ fn real(options: &Options) -> Result<Vec<Section>, String> {
     let rumor = real_measurement(options, "rumor")?;
     let config = crate::bench::configuration("rumor").map_err(|error| error.to_string())?.rumor;
     let nodes = f64::from(rumor.nodes);
-    let (rounds, rounds_max) = (rumor.half_ms / config.round_ms as f64, nodes.log2() + nodes.ln());
+    let rounds = rumor.half_ms / config.round_ms as f64;
+    let rounds_max = nodes.log2() + nodes.ln();
     let payloads_per_node = rumor.sent / nodes;
 
     let figures = vec![

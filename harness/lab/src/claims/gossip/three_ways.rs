@@ -16,7 +16,8 @@ pub(crate) const CLAIM: Claim = Claim {
 /// Measures every protocol in `WAYS`. The simulator does so under three fault scenarios.
 fn run(options: &Options) -> Result<Vec<Section>, String> {
     if options.real {
-        let (plumtree, periodic) = (real_measurement(options, "plumtree")?, real_measurement(options, "periodic")?);
+        let plumtree = real_measurement(options, "plumtree")?;
+        let periodic = real_measurement(options, "periodic")?;
         let figures = vec![
             compare_speed(plumtree.last_ms, periodic.last_ms),
             Figure::new(3, "plumtree: missed deliveries", plumtree.missed.to_string(), "0", Some(plumtree.missed == 0)),
@@ -38,7 +39,9 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
         };
 
         let mut figures = Vec::new();
-        let (direct, periodic, plumtree) = (result_of("direct"), result_of("periodic"), result_of("plumtree"));
+        let direct = result_of("direct");
+        let periodic = result_of("periodic");
+        let plumtree = result_of("plumtree");
         if fault != Trouble::OriginDies {
             figures.push(compare_speed(plumtree.last_ms, periodic.last_ms));
         } else {

@@ -28,7 +28,9 @@ const fn variant(name: &'static str, change: fn(&mut ClusterConfig)) -> Variant 
 }
 
 fn disable_repair(cluster: &mut ClusterConfig) {
-    (cluster.read_repair, cluster.hints, cluster.merkle_interval_ms) = (ReadRepair::None, Hints::None, 0);
+    cluster.read_repair = ReadRepair::None;
+    cluster.hints = Hints::None;
+    cluster.merkle_interval_ms = 0;
 }
 
 const VARIANTS: [Variant; 5] = [
@@ -158,7 +160,8 @@ const N3: NodeId = NodeId(3);
 /// n3 is down while n1 coordinates writes. Then n1 fails and n3 restarts, so n3 can recover only
 /// from n2.
 fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String> {
-    let (mut rows, mut recovered_counts) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut recovered_counts = Vec::new();
     for (name, hints, merkle_interval_ms) in
         [("hints", Hints::Coordinator, 0), ("Merkle exchanges", Hints::None, merkle_ms)]
     {
@@ -184,7 +187,8 @@ fn coordinator_dies(options: &Options, merkle_ms: u64) -> Result<Section, String
         }
 
         let left = scenario.counters()?.of("hints_pending");
-        let (source, target) = (scenario.scan(N2)?, scenario.scan(N3)?);
+        let source = scenario.scan(N2)?;
+        let target = scenario.scan(N3)?;
         let has = |key: &&_| source.contains_key(*key) && source.get(*key) == target.get(*key);
         recovered_counts.push(missed.iter().filter(has).count());
         let numbers = [

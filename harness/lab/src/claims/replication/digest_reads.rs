@@ -52,7 +52,8 @@ fn section(options: &Options, digests: [bool; 2]) -> Result<Section, String> {
         }
     }
 
-    let (equal, stale) = (per_read(&with.equal), per_read(&with.stale));
+    let equal = per_read(&with.equal);
+    let stale = per_read(&with.stale);
     let count = KEYS as u64;
     let replies = |counted: &Counters| {
         (

@@ -52,7 +52,8 @@ fn section(options: &Options, hints: Hints) -> Result<Section, String> {
 
     // The counters of n3 started at zero when it restarted.
     let counted = scenario.counters()?.since(&before);
-    let (source, target) = (scenario.scan(N1)?, scenario.scan(N3)?);
+    let source = scenario.scan(N1)?;
+    let target = scenario.scan(N3)?;
     let keys_on_n3 =
         missed.iter().filter(|key| source.contains_key(*key) && source.get(*key) == target.get(*key)).count();
     let other_repairs =

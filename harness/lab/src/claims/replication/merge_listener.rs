@@ -67,9 +67,11 @@ fn section(options: &Options, read_all: bool) -> Result<Section, String> {
         records: counted.of(&format!("read_repairs_to_{node}")),
         bytes: counted.of(&format!("read_repair_bytes_to_{node}")),
     };
-    let (mut rows, mut figures) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut figures = Vec::new();
     for node in NODES {
-        let (lacked, sent) = (lacking.get(&node).copied().unwrap_or_default(), sent(node));
+        let lacked = lacking.get(&node).copied().unwrap_or_default();
+        let sent = sent(node);
         let numbers = [lacked.records, sent.records, lacked.bytes, sent.bytes].map(|number| number.to_string());
         rows.push([node.to_string()].into_iter().chain(numbers).collect());
         figures.push(Figure::new(

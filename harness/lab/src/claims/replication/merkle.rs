@@ -127,17 +127,18 @@ fn figures(exchanges: &[Exchange], differing: &[usize], trees: &[(u8, u8)]) -> V
         };
         exchanges.iter().find(is_wanted).expect("every tree is measured with every number of differing keys")
     };
-    let (few, many) = (
-        *differing.get(1).expect("some rows have differing keys"),
-        *differing.last().expect("some rows have differing keys"),
-    );
+    let few = *differing.get(1).expect("some rows have differing keys");
+    let many = *differing.last().expect("some rows have differing keys");
     let grows = trees
         .iter()
         .all(|&tree| differing.windows(2).all(|pair| find(tree, pair[0]).bytes() < find(tree, pair[1]).bytes()));
 
-    let (shallow, deep) = (trees[0], trees[2]);
-    let (shallow_few, deep_few) = (find(shallow, few), find(deep, few));
-    let (wide, narrow) = (find(trees[2], many), find(trees[3], many));
+    let shallow = trees[0];
+    let deep = trees[2];
+    let shallow_few = find(shallow, few);
+    let deep_few = find(deep, few);
+    let wide = find(trees[2], many);
+    let narrow = find(trees[3], many);
 
     vec![
         Figure::new(
@@ -206,7 +207,8 @@ fn measure_exchanges(
         }
 
         let before = scenario.counters()?;
-        let (mut rounds, mut leaves) = (0, 0);
+        let mut rounds = 0;
+        let mut leaves = 0;
         for &node in repairs {
             for report in scenario.repair(node)? {
                 rounds += report.rounds;

@@ -97,7 +97,8 @@ fn section(options: &Options, repairs: [ReadRepair; 2]) -> Result<Section, Strin
 fn run_scenario(options: &Options, read_repair: ReadRepair) -> Result<(StaleCounts, StaleCounts, u64), String> {
     let config = ClusterConfig { read_repair, ..cluster_of(CAMPAIGN)? };
     let mut scenario = ScenarioCluster::start(&config, options)?;
-    let (equal, missed) = (keys("equal", EQUAL), keys("missed", MISSED));
+    let equal = keys("equal", EQUAL);
+    let missed = keys("missed", MISSED);
     scenario.put(&[N1], &[&equal[..], &missed[..]].concat(), &value(20, 1), Level::All)?;
     scenario.kill(N3)?;
     scenario.put(&[N1], &missed, &value(20, 2), Level::Quorum)?;
@@ -118,7 +119,8 @@ fn run_scenario(options: &Options, read_repair: ReadRepair) -> Result<(StaleCoun
 
 /// Copies on n3 that differ from those on n1.
 fn stale(scenario: &mut ScenarioCluster, read_keys: &[Key]) -> Result<StaleCounts, String> {
-    let (newest, on_n3) = (scenario.scan(N1)?, scenario.scan(N3)?);
+    let newest = scenario.scan(N1)?;
+    let on_n3 = scenario.scan(N3)?;
     let read_keys: SortedSet<&Key> = read_keys.iter().collect();
     let stale = newest.iter().filter(|(key, entry)| on_n3.get(*key) != Some(*entry));
     let (read, others): (Vec<&Key>, Vec<&Key>) = stale.map(|(key, _)| key).partition(|key| read_keys.contains(key));

@@ -83,7 +83,9 @@ impl ScenarioCluster {
     /// Returns an error if the cluster does not start.
     pub(super) fn start(config: &ClusterConfig, options: &Options) -> Result<ScenarioCluster, String> {
         let nodes = config.members.clone();
-        if let (true, Some(bug)) = (options.real, &options.plant) {
+        if options.real
+            && let Some(bug) = &options.plant
+        {
             return Err(format!("this claim cannot plant the bug {bug} in real processes\nhelp: omit --real"));
         }
         let backend = if options.real {

@@ -55,7 +55,8 @@ struct RepairCost {
 fn bytes(options: &Options, count: usize, differing: &[usize]) -> Result<Section, String> {
     let vectors = repairs(options, RepairMethod::Exchange, count, differing)?;
     let merkle = repairs(options, RepairMethod::Merkle, count, differing)?;
-    let (mut rows, mut figures) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut figures = Vec::new();
     for ((&differing, vectors), merkle) in differing.iter().zip(&vectors).zip(&merkle) {
         let key_bytes = keys("late", 1)[0].0.len();
         let minimum_bytes = (differing * (key_bytes + SIZE)) as u64;
@@ -136,7 +137,8 @@ fn repairs(
 /// Measures concurrent writes and missed deletes, under the policy `policy` and under
 /// last-write-wins.
 fn conflicts(options: &Options, policy: Conflict) -> Result<Section, String> {
-    let (mut rows, mut outcomes) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut outcomes = Vec::new();
     for conflict in [policy, Conflict::Lww] {
         let outcome = run_conflict_scenario(options, conflict)?;
         let numbers = [2 * CONFLICTS, outcome.values, CONFLICTS, outcome.resurrected, outcome.leftover_entries]
@@ -145,7 +147,8 @@ fn conflicts(options: &Options, policy: Conflict) -> Result<Section, String> {
         outcomes.push(outcome);
     }
 
-    let (dcc, lww) = (&outcomes[0], &outcomes[1]);
+    let dcc = &outcomes[0];
+    let lww = &outcomes[1];
     let both = 2 * CONFLICTS;
     let figures = vec![
         Figure::new(
@@ -211,7 +214,8 @@ fn run_conflict_scenario(options: &Options, conflict: Conflict) -> Result<Confli
         ..config(conflict, EXCHANGE_MS)?
     };
     let mut scenario = ScenarioCluster::start(&config, options)?;
-    let (both, deleted) = (keys("both", CONFLICTS), keys("deleted", CONFLICTS));
+    let both = keys("both", CONFLICTS);
+    let deleted = keys("deleted", CONFLICTS);
     scenario.put(&[N1], &deleted, &value(SIZE, 9), Level::All)?;
 
     // Each node writes while the other is down, so the writes are concurrent. n2 misses the

@@ -55,9 +55,11 @@ enum Choice {
 }
 
 fn run(options: &Options) -> Result<Vec<Section>, String> {
-    let (mut rows, mut figures) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut figures = Vec::new();
     for (read, write) in [(1, 1), (2, 1), (1, 2), (2, 2)] {
-        let (quorums, name) = (Quorums { read, write }, format!("R={read} W={write}"));
+        let quorums = Quorums { read, write };
+        let name = format!("R={read} W={write}");
         let measured = measure(options, quorums)?;
         let [fastest, random] = [Choice::Fastest, Choice::Random].map(|choice| predict(quorums, choice));
 
@@ -102,7 +104,8 @@ type Curve = [Point; INTERVALS_MS.len()];
 /// Returns the largest difference between the curves, in standard errors of the measurement.
 fn deviation(measured: &Curve, predicted: &Curve) -> f64 {
     let of_point = |(measured, predicted): (&Point, &Point)| {
-        let (reads, share) = (measured.reads as f64, predicted.share());
+        let reads = measured.reads as f64;
+        let share = predicted.share();
         let difference = (measured.fresh as f64 - reads * share).abs();
         if measured.reads == 0 || (predicted.fresh == predicted.reads && measured.fresh < measured.reads) {
             return f64::INFINITY;
@@ -120,7 +123,8 @@ fn sample_trial(random: &mut ChaCha8Rng) -> ([usize; 2], u64) {
 
 /// Evaluates the model with the Monte Carlo method.
 fn predict(quorums: Quorums, choice: Choice) -> Curve {
-    let (mut random, mut curve) = (ChaCha8Rng::seed_from_u64(0), Curve::default());
+    let mut random = ChaCha8Rng::seed_from_u64(0);
+    let mut curve = Curve::default();
     for _ in 0..MODEL_TRIALS {
         let ([writer, reader], offset_ms) = sample_trial(&mut random);
         let [w, a, r, s] = [writer, writer, reader, reader].map(|coordinator| -> [u64; REPLICAS] {
@@ -130,7 +134,8 @@ fn predict(quorums: Quorums, choice: Choice) -> Curve {
         let mut acknowledgments: [u64; REPLICAS] = std::array::from_fn(|at| w[at] + a[at]);
         acknowledgments.sort_unstable();
         // Even a local acknowledgment takes a moment.
-        let (commit_us, start_us) = (acknowledgments[quorums.write - 1] + 1, offset_ms * 1_000);
+        let commit_us = acknowledgments[quorums.write - 1] + 1;
+        let start_us = offset_ms * 1_000;
         let Some(t_us) = start_us.checked_sub(commit_us) else { continue };
 
         // S alone is independent of the other delays, so it orders the remote replicas at random.
@@ -150,8 +155,12 @@ fn predict(quorums: Quorums, choice: Choice) -> Curve {
 /// Simulates the node, and takes the curve from the reports of the runs.
 fn measure(options: &Options, quorums: Quorums) -> Result<Curve, String> {
     let mut settings = Settings::default();
-    (settings.link.latency_ns, settings.link.jitter_ns, settings.link.loss_per_million) = (1_000, 0, 0);
-    (settings.disk.sync_ns, settings.disk.jitter_ns, settings.disk.hiccups_per_thousand) = (1_000, 1, 0);
+    settings.link.latency_ns = 1_000;
+    settings.link.jitter_ns = 0;
+    settings.link.loss_per_million = 0;
+    settings.disk.sync_ns = 1_000;
+    settings.disk.jitter_ns = 1;
+    settings.disk.hiccups_per_thousand = 0;
 
     let seeds: Vec<u64> = (options.seed..options.seed.saturating_add(options.seeds)).collect();
     let runs = on_all_cores(&seeds, |seed| {
@@ -193,7 +202,8 @@ fn plan_trials(quorums: Quorums, seed: u64) -> Result<Plan, String> {
     for value in 1..=TRIALS_PER_RUN {
         let (coordinators, offset_ms) = sample_trial(&mut random);
         let [writer, reader] = coordinators.map(|at| NodeId(at as u16 + 1));
-        let (at_ms, key) = (start_ms + value * TRIAL_MS, "k0".to_owned());
+        let at_ms = start_ms + value * TRIAL_MS;
+        let key = "k0".to_owned();
         plan.operations.extend([
             PlannedOperation { at_ms, client: 0, node: writer, action: Action::Write { key: key.clone(), value } },
             PlannedOperation { at_ms: at_ms + offset_ms, client: 1, node: reader, action: Action::Read { key } },

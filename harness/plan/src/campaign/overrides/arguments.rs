@@ -178,8 +178,12 @@ fn split_key<'a>(argument: &'a str, form: &str) -> Result<(&'a str, &'a str), St
 
 /// Splits at the commas that are outside brackets, braces and quotes.
 fn split_values(list: &str) -> Vec<&str> {
-    let (mut values, mut start, mut depth) = (Vec::new(), 0, 0_usize);
-    let (mut quote, mut is_escaped, mut previous) = (None, false, ',');
+    let mut values = Vec::new();
+    let mut start = 0;
+    let mut depth = 0_usize;
+    let mut quote = None;
+    let mut is_escaped = false;
+    let mut previous = ',';
     for (at, character) in list.char_indices() {
         match (quote, character) {
             (Some(_), _) if is_escaped => is_escaped = false,

@@ -117,7 +117,9 @@ impl Editor<'_> {
     }
 
     fn apply(&mut self, index: usize, path: &[Step]) -> Result<(), OverrideError> {
-        let (setting, name, place) = (&self.overrides[index], dotted(path), place_of(index));
+        let setting = &self.overrides[index];
+        let name = dotted(path);
+        let place = place_of(index);
         if let Some((other, _)) = self.applied.iter().find(|(_, other)| *other == name) {
             let other = self.overrides[*other].option();
             return Err(self.error(index, &format!("`{name}` is already set by {other}\nhelp: set each key once")));

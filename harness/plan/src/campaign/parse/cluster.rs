@@ -103,7 +103,9 @@ pub(super) fn read_cluster(node: &Node, reader: &mut Reader) -> Option<ClusterCo
     if are_valid(["tombstone_grace", "request_timeout"]) {
         check_tombstone_grace(&fields, &config, reader);
     }
-    if let (Some(node), None) = (fields.get("broadcast_retention_kib"), fields.get("dissemination")) {
+    if let Some(node) = fields.get("broadcast_retention_kib")
+        && fields.get("dissemination").is_none()
+    {
         let error = Mistake::new(node.place, "`broadcast_retention_kib` has no effect without `dissemination`");
         reader.note(error.help("add `dissemination: {}`, or remove `broadcast_retention_kib`"));
     }
@@ -169,7 +171,8 @@ mod tests {
     #[test]
     fn a_campaign_has_the_defaults_of_the_node() {
         let node = Node::parse("{nodes: 3, dissemination: {}}").unwrap();
-        let (members, dissemination) = ((1..=3).map(NodeId).collect(), Some(Default::default()));
+        let members = (1..=3).map(NodeId).collect();
+        let dissemination = Some(Default::default());
         let expected = ClusterConfig { members, dissemination, ..ClusterConfig::default() };
         assert_eq!(read_cluster(&node, &mut Reader::default()), Some(expected));
     }

@@ -143,7 +143,8 @@ fn read_named_generator(node: &Node, entries: &[(Key, Node)], reader: &mut Reade
 fn read_range(node: &Node, reader: &mut Reader) -> Option<Generator> {
     if let Value::List(bounds) = &node.value
         && let [Node { value: Value::Integer(min), .. }, Node { value: Value::Integer(max), .. }] = bounds[..]
-        && let (Ok(min), Ok(max)) = (i64::try_from(min), i64::try_from(max))
+        && let Ok(min) = i64::try_from(min)
+        && let Ok(max) = i64::try_from(max)
         && min <= max
     {
         return Some(Generator::Range(min, max));

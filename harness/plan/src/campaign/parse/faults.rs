@@ -43,7 +43,10 @@ pub(super) fn read_faults(
 
     let at_leader = fields.word::<String>("target", reader).map(|target| target == "leader");
 
-    let (between, at_once, spares, at_leader) = (between?, at_once?, spares?, at_leader?);
+    let between = between?;
+    let at_once = at_once?;
+    let spares = spares?;
+    let at_leader = at_leader?;
     let schedule = FaultSchedule { between, at_once, spares, at_leader, kinds, lasting: lasting.unwrap_or_default() };
     check_spares(&schedule, node, reader);
     if let Some(choice) = fields.get(SILENT)
@@ -140,7 +143,8 @@ pub(super) fn with_power_cuts(mut subject: Subject, faults: Option<(&FaultSchedu
 }
 
 pub(super) fn read_kind(item: &Node, cluster: &Cluster<'_>, reader: &mut Reader) -> Option<FaultKind> {
-    let (nodes, subject) = (Some(count(&cluster.members)).filter(|nodes| *nodes > 0), cluster.subject);
+    let nodes = Some(count(&cluster.members)).filter(|nodes| *nodes > 0);
+    let subject = cluster.subject;
     if let Some(error) = crate::subject_faults::name_used_as_kind(item, subject) {
         reader.note(error);
         return None;

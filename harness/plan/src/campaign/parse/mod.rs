@@ -123,7 +123,8 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         Some(steps) => steps::read_phases(fields.get("phases"), steps, reader).map(|phases| (phases, steps.1)),
         None => fields.need("phases", reader).and_then(|node| read_phases(node, fields.get("faults"), reader)),
     };
-    if let (Some(workload), Some((phases, place))) = (&workload, &phases)
+    if let Some(workload) = &workload
+        && let Some((phases, place)) = &phases
         && planned_steps.is_none_or(|(steps, _)| starts_workload(steps))
     {
         check_operation_count(&workload.spec, workload.rate_place, phases, *place, reader);
@@ -163,7 +164,10 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
             .and_then(|node| read_expectations(node, workload_spec, (subject.is_some(), loaded_subject), reader)),
     };
 
-    if let (Some(expect), Some(checker), None) = (&mut expect, main_checker, planned_steps) {
+    if let Some(expect) = &mut expect
+        && let Some(checker) = main_checker
+        && planned_steps.is_none()
+    {
         expect.entry(checker.to_owned()).or_insert(Expectation::Holds);
     }
     let injects = |step: &Step| matches!(step.task, Task::Inject { .. });
@@ -186,7 +190,10 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         check_maelstrom(loaded_subject, given_workload, given_faults, reader);
     } else {
         check_own_node(given_workload, given_faults, reader);
-        if let (Some(workload), Some((phases, _)), Some(expect)) = (&workload, &phases, &expect) {
+        if let Some(workload) = &workload
+            && let Some((phases, _)) = &phases
+            && let Some(expect) = &expect
+        {
             check_broadcast_count(&workload.spec, workload.rate_place, phases, expect, reader);
         }
     }
@@ -401,7 +408,10 @@ fn read_phases(node: &Node, faults: Option<&Node>, reader: &mut Reader) -> Optio
     let converge_within_ms = fields.number("converge_within", reader);
     let faults_node = if faults.is_some() { fields.need("faults", reader) } else { fields.get("faults") };
     let faults_ms = if faults.is_some() && faults_node.is_none() { None } else { fields.number("faults", reader) };
-    if let (None, Some(phase), Some(1..)) = (faults, faults_node, faults_ms) {
+    if faults.is_none()
+        && let Some(phase) = faults_node
+        && let Some(1..) = faults_ms
+    {
         let diagnostic = Mistake::new(phase.place, "`phases.faults` is set, but the campaign has no faults");
         reader.note(diagnostic.help("add a `faults` section, or use `phases.warmup` instead of `phases.faults`"));
     }

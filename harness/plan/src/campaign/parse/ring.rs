@@ -43,8 +43,8 @@ pub(super) fn check_ring(
     }
     let retired = count_required(schedule, |variant| matches!(variant, Variant::Retire));
     // Only the subject knows how many replicas it needs.
-    let (members, replication) =
-        (config.members.len() as u64, if is_subject { 1 } else { u64::from(config.replication) });
+    let members = config.members.len() as u64;
+    let replication = if is_subject { 1 } else { u64::from(config.replication) };
     let surplus: usize = zones.list.iter().map(|zone| zones.surplus(zone.nodes[0], &[])).sum();
     if !zones.is_empty() && retired > surplus as u64 {
         let message = format!("retiring {retired} of {members} nodes leaves a zone with too few nodes");

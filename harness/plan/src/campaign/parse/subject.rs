@@ -40,10 +40,14 @@ pub(super) fn read_subject_cluster(
     };
     let given = |key| cluster.as_ref().and_then(|cluster| cluster.get(key));
 
-    if let (Some(node), Some(subject)) = (given("arguments"), &mut subject) {
+    if let Some(node) = given("arguments")
+        && let Some(subject) = &mut subject
+    {
         add_arguments(node, subject, reader);
     }
-    if let (Some(node), Some(subject)) = (given("roles"), &mut subject) {
+    if let Some(node) = given("roles")
+        && let Some(subject) = &mut subject
+    {
         read_role_sizes(node, subject, reader);
     }
 
@@ -94,7 +98,8 @@ pub(super) fn subject_expectations(
 ) -> Option<BTreeMap<String, Expectation>> {
     let mut available = [workload.checkers(), &workload.checkers_on_demand()].concat();
     available.retain(|checker| !requires_own_node(checker, Some(workload), Some(subject)));
-    let (system, data) = (&subject.name, workload.name());
+    let system = &subject.name;
+    let data = workload.name();
     let error_with_choices =
         |message: String| Mistake::new(node.place, message).allowed(join(available.iter().copied()));
 

@@ -31,7 +31,8 @@ impl<'a> Entry<'a> {
 
     /// Reads `target` and `from`, and checks that the faults can be limited to them.
     pub(super) fn read_targets(&mut self, reader: &mut Reader) {
-        let (target, errors_before) = (self.get("target"), reader.mistakes.len());
+        let target = self.get("target");
+        let errors_before = reader.mistakes.len();
         self.kind.target = target.and_then(|node| match &node.value {
             Value::Text(word) if word == "any" => Some(Target::Any),
             _ => self.cluster.read(node, "target", &["any", "leader"], reader),
@@ -77,7 +78,8 @@ impl<'a> Entry<'a> {
             return self.connection_problem(variant);
         }
 
-        let (kind, cluster) = (&self.kind, &self.cluster);
+        let kind = &self.kind;
+        let cluster = &self.cluster;
         if kind.callers.is_some() {
             let are_named = matches!((&kind.target, &kind.callers), (Some(Target::Nodes(_)), Some(Target::Nodes(_))));
             let has_sides = matches!(

@@ -18,7 +18,8 @@ pub(super) fn trigger_problem(entry: &Entry<'_>) -> Option<(&'static str, &'stat
     // If a partition separates several targets from one other node, that node is not its target.
     let targets = entry.cluster.nodes(entry.kind.target.as_ref().unwrap_or(&Target::Any));
     let has_single_node = samples.iter().all(|fault| fault.only_node().is_some_and(|node| targets.contains(&node)));
-    let (is_failover, is_leader_change) = (when.provoke == Provocation::Failover, when.event == Event::LeaderChange);
+    let is_failover = when.provoke == Provocation::Failover;
+    let is_leader_change = when.event == Event::LeaderChange;
     let single_node_help = "use `nodes: one` or `shapes: isolate-one`, or change `provoke`";
 
     if (is_failover || is_leader_change)

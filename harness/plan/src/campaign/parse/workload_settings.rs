@@ -23,7 +23,8 @@ pub(super) fn read_settings(
     is_subject: bool,
     reader: &mut Reader,
 ) -> Option<Settings> {
-    let (mut settings, errors_before) = (Settings::default(), reader.mistakes.len());
+    let mut settings = Settings::default();
+    let errors_before = reader.mistakes.len();
     if is_subject && fields.knows("bursts") {
         settings.set(Setting::Bursts, SUBJECT_BURSTS_PERCENT);
     }

@@ -18,14 +18,19 @@ pub(super) fn read_zones(
     subject: Option<&Subject>,
     reader: &mut Reader,
 ) -> Option<Zones> {
-    let (errors_before, no_zones) = (reader.mistakes.len(), Zones::default());
+    let errors_before = reader.mistakes.len();
+    let no_zones = Zones::default();
     let fields = reader.section(node, "zones", ZONES_KEYS)?;
     let cluster = Cluster::new(count(&config.members), subject, &no_zones);
     let names = read_names(fields.need("names", reader)?, &cluster, reader)?;
 
     let mut section = Section { names: &names, fields: &fields, cluster, reader };
-    let (nodes, latencies, factors) = (section.nodes(), section.latencies(), section.factors());
-    let (nodes, latencies, factors) = (nodes?, latencies?, factors?);
+    let nodes = section.nodes();
+    let latencies = section.latencies();
+    let factors = section.factors();
+    let nodes = nodes?;
+    let latencies = latencies?;
+    let factors = factors?;
     let clients = section.clients(&nodes)?;
     let zone = |(index, (nodes, latency_ms))| Zone {
         name: String::from(names[index]),
@@ -87,7 +92,8 @@ struct Section<'a> {
 
 impl<'a> Section<'a> {
     fn nodes(&mut self) -> Option<Vec<Vec<NodeId>>> {
-        let (names, given) = (self.names, self.fields.get("nodes"));
+        let names = self.names;
+        let given = self.fields.get("nodes");
         let mut zone_of = BTreeMap::new();
         if let Some(node) = given {
             for (zone, value) in self.by_zone(node, "nodes")? {
@@ -113,7 +119,9 @@ impl<'a> Section<'a> {
 
     /// Returns the latency from each zone to each zone. One direction also sets the other, unless both are given.
     fn latencies(&mut self) -> Option<Vec<Vec<u64>>> {
-        let (names, mut given, mut common) = (self.names, BTreeMap::new(), None);
+        let names = self.names;
+        let mut given = BTreeMap::new();
+        let mut common = None;
         match self.fields.get("latency") {
             Some(node @ Node { value: Value::Map(_), .. }) => {
                 for (from, row) in self.by_zone(node, "latency")? {
@@ -132,7 +140,8 @@ impl<'a> Section<'a> {
         let mut latency = |from: usize, to: usize| {
             let known = given.get(&(from, to)).or(given.get(&(to, from))).copied().or(common);
             (from == to).then_some(0).or(known).or_else(|| {
-                let (from, to) = (names[from], names[to]);
+                let from = names[from];
+                let to = names[to];
                 let message = format!("`latency` has no entry for {from} and {to}");
                 self.fail(self.fields.get("latency")?, message, &format!("add it, as in `{from}: {{{to}: 20ms}}`"))
             })
@@ -142,7 +151,8 @@ impl<'a> Section<'a> {
 
     /// Returns the replication factors, or none if the section has no `replication`.
     fn factors(&mut self) -> Option<Vec<u8>> {
-        let (names, range) = (self.names, || 1..=u64::from(ClusterConfig::REPLICATION_MAX));
+        let names = self.names;
+        let range = || 1..=u64::from(ClusterConfig::REPLICATION_MAX);
         let Some(node) = self.fields.get("replication") else { return Some(Vec::new()) };
         if !matches!(node.value, Value::Map(_)) {
             return Some(vec![self.reader.number(node, "replication", range())?; names.len()]);

@@ -55,8 +55,8 @@ impl<'a> Writer<'a> {
                 entries.push(self.step(step, false));
                 rest = &rest[1..];
                 // The parser adds the heal of a fault whose node has lost its disk or its place.
-                if let (Task::Inject { fault, .. }, Some(Task::Heal { faults })) =
-                    (&step.task, rest.first().map(|it| &it.task))
+                if let Task::Inject { fault, .. } = &step.task
+                    && let Some(Task::Heal { faults }) = rest.first().map(|it| &it.task)
                     && let [earlier] = &faults[..]
                     && !self.fault(fault).holds_nodes()
                     && self.fault(fault).takes_over(self.fault(earlier))

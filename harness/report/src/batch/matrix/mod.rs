@@ -118,7 +118,8 @@ impl Matrix {
         for row in &mut self.configurations {
             let tally = batch.campaigns.iter().find(|tally| tally.campaign == row.name && tally.command == row.command);
             if let Some(tally) = tally {
-                (row.outcome, row.runs) = (tally.outcome, tally.runs());
+                row.outcome = tally.outcome;
+                row.runs = tally.runs();
             }
         }
     }

@@ -98,11 +98,13 @@ impl Operations {
         let share = |ok: u64, started: u64| (started > 0).then(|| ok as f64 / started as f64);
         self.availability = share(self.ok, self.started + self.prevented.total);
         self.availability_in_faults = share(self.ok_in_faults, self.started_in_faults + self.prevented.in_faults);
-        (self.p50_ms, self.p99_ms) = (self.latency_ms(50), self.latency_ms(99));
+        self.p50_ms = self.latency_ms(50);
+        self.p99_ms = self.latency_ms(99);
     }
 
     fn latency_ms(&self, percentile: u64) -> Option<f64> {
-        let (rank, mut seen) = ((self.ok * percentile).div_ceil(100), 0);
+        let rank = (self.ok * percentile).div_ceil(100);
+        let mut seen = 0;
         let percentile = self.latencies_us.iter().find(|(_, count)| {
             seen += **count;
             seen >= rank

@@ -27,7 +27,9 @@ impl StaleReads {
     pub(super) fn add(&mut self, counts: &Staleness) {
         self.counts.add(counts);
         let reads = self.counts.reads();
-        (self.reads, self.share, self.age_p99_ms) = (reads.classified(), reads.stale_share(), self.counts.age_ms(99));
+        self.reads = reads.classified();
+        self.share = reads.stale_share();
+        self.age_p99_ms = self.counts.age_ms(99);
     }
 
     /// Formats the share for the table, with a `?` if some reads are unclassified.

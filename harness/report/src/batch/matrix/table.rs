@@ -76,7 +76,8 @@ impl<'a> Entry<'a> {
             text = format!("({text})");
         }
         if cell.expected_violation_missed > 0 {
-            (text, tone) = (format!("{text} MISSED"), "bad");
+            text = format!("{text} MISSED");
+            tone = "bad";
         }
         Entry { text, tone, counterexample: cell.counterexample.as_ref() }
     }

@@ -95,7 +95,8 @@ impl Volume {
     /// Replaces all contents durably with an earlier cached tree, and returns the number of files that
     /// differed.
     pub(in crate::disk) fn roll_back(&mut self, earlier: Tree) -> u64 {
-        let (old, new) = (earlier.files_by_path(), self.cached.files_by_path());
+        let old = earlier.files_by_path();
+        let new = self.cached.files_by_path();
         let changed = new.iter().filter(|(path, pages)| old.get(*path) != Some(pages)).count();
         let removed = old.keys().filter(|path| !new.contains_key(*path)).count();
         self.durable = earlier;
@@ -157,7 +158,8 @@ impl Volume {
     /// Writes a random subset of a file's dirty pages or sectors, and returns the number of bytes
     /// whose latest contents were written.
     fn tear(&mut self, ino: Ino, dirty: &DirtyFile, barrier: Option<u64>, random: &mut ChaCha8Rng) -> u64 {
-        let (is_ext4, committed) = (self.is_ext4(), self.journal.committed());
+        let is_ext4 = self.is_ext4();
+        let committed = self.journal.committed();
         let (Some(cached), Some(durable)) = (self.cached.file(ino), self.durable.file_mut(ino)) else { return 0 };
         let tears_sectors: bool = random.random();
         let survival_rate = SURVIVAL_RATES[random.random_range(0..SURVIVAL_RATES.len())];
@@ -166,7 +168,8 @@ impl Volume {
 
         let mut written = 0;
         for (&page, dirty_page) in &dirty.pages {
-            let (start, has_block) = (page * PAGE_BYTES, durable.page(page).is_some());
+            let start = page * PAGE_BYTES;
+            let has_block = durable.page(page).is_some();
             let writable_bytes = if may_allocate(dirty_page.position) {
                 cached.bytes_in(page)
             } else if has_block && barrier.is_none_or(|barrier| start + PAGE_BYTES <= barrier) {

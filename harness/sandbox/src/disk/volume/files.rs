@@ -112,7 +112,8 @@ impl Volume {
         }
 
         let written = (range.end - range.start) as usize;
-        let (position, is_ext4) = (self.journal.last(), self.is_ext4());
+        let position = self.journal.last();
+        let is_ext4 = self.is_ext4();
         let inode = self.cached.get_mut(ino).expect("the file was found above");
         inode.touch(SystemTime::now());
         let Kind::File(file) = &mut inode.kind else { unreachable!("the file was found above") };
@@ -160,7 +161,8 @@ impl Volume {
 
     /// Implements `fallocate`. If there is not enough space, nothing changes.
     pub(in crate::disk) fn allocate(&mut self, ino: Ino, offset: u64, length: u64, mode: Allocation) -> Result<()> {
-        let (range, file) = (byte_range(offset, length)?, self.file(ino)?);
+        let range = byte_range(offset, length)?;
+        let file = self.file(ino)?;
         let mut changes = Vec::new();
         let zeroes = !matches!(mode, Allocation::Reserve { .. });
         if zeroes {

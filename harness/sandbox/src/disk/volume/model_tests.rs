@@ -22,7 +22,8 @@ type Entries = BTreeMap<OsString, Ino>;
 type Namespace = BTreeMap<Ino, Entries>;
 
 fn namespace(tree: &Tree) -> Namespace {
-    let (mut namespace, mut unvisited) = (Namespace::new(), vec![ROOT]);
+    let mut namespace = Namespace::new();
+    let mut unvisited = vec![ROOT];
     while let Some(ino) = unvisited.pop() {
         if let Some(directory) = tree.directory(ino) {
             assert!(namespace.insert(ino, directory.entries.clone()).is_none(), "a directory has two links");
@@ -58,8 +59,11 @@ impl Test {
 
     /// Performs one random operation. Many of them fail, which is part of the test.
     fn step(&mut self) {
-        let (from, to, file) = (self.location(), self.location(), self.pick(|kind| matches!(kind, Kind::File(_))));
-        let (offset, length) = (self.random.random_range(0..12_000), self.random.random_range(1..6_000));
+        let from = self.location();
+        let to = self.location();
+        let file = self.pick(|kind| matches!(kind, Kind::File(_)));
+        let offset = self.random.random_range(0..12_000);
+        let length = self.random.random_range(1..6_000);
         let operation = self.random.random_range(0..24);
 
         let volume = &mut self.volume;
@@ -117,7 +121,8 @@ impl Test {
         let is_torn: bool = self.random.random();
         self.volume.cut(is_torn.then_some(&mut self.random));
 
-        let (after, is_ext4) = (&self.volume.cached, self.volume.is_ext4());
+        let after = &self.volume.cached;
+        let is_ext4 = self.volume.is_ext4();
         let namespace = namespace(after);
         assert!(!is_ext4 || self.namespaces.contains(&namespace), "the names are not those of an earlier moment");
         for &ino in self.synced.iter().filter(|&&ino| before.get(ino).is_some()) {

@@ -67,7 +67,8 @@ impl Volume {
                 attributes.permissions |= SET_GROUP_ID;
             }
         }
-        let (ino, inode) = (self.next_ino, Inode::new(attributes, kind));
+        let ino = self.next_ino;
+        let inode = Inode::new(attributes, kind);
         self.next_ino += 1;
         self.durable.insert(ino, inode.clone());
         self.cached.insert(ino, inode);

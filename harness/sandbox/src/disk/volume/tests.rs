@@ -237,7 +237,8 @@ fn a_failed_sync_drops_its_pages_and_is_reported_once_per_handle() {
         let mut volume = volume(Semantics::Ext4);
         let ino = volume.durable_file("file", b"old");
         let scope = |handle| SyncScope::File { handle, data_only: false };
-        let (first, second) = (scope(volume.open(ino)), scope(volume.open(ino)));
+        let first = scope(volume.open(ino));
+        let second = scope(volume.open(ino));
         volume.write(ino, 0, b"newer").unwrap();
         assert_eq!(volume.sync(first, true), Err(Errno::EIO));
         assert_eq!(volume.sync(first, true), Ok(()));
@@ -302,7 +303,8 @@ fn a_sync_saves_the_length_of_a_file_whose_unsynced_end_was_zeroed() {
 #[test]
 fn reserved_space_stays_writable_on_a_full_disk() {
     let mut volume = Volume::new(DiskOptions { size: 8 * PAGE_BYTES, ..DiskOptions::default() }, (0, 0));
-    let (reserved, other) = (volume.new_file("reserved", b""), volume.new_file("other", b""));
+    let reserved = volume.new_file("reserved", b"");
+    let other = volume.new_file("other", b"");
     volume.allocate(reserved, 0, 6 * PAGE_BYTES, RESERVE).unwrap();
     assert_eq!(volume.allocate(other, 0, 3 * PAGE_BYTES, RESERVE), Err(Errno::ENOSPC));
     assert_eq!(volume.write(other, 0, &[1; 3 * PAGE]), Ok(2 * PAGE));
@@ -318,7 +320,8 @@ fn reserved_space_stays_writable_on_a_full_disk() {
 #[test]
 fn a_full_disk_fault_refuses_all_writes_outside_reserved_space() {
     let mut volume = volume(Semantics::Ext4);
-    let (plain, reserved) = (volume.new_file("plain", b"old"), volume.new_file("reserved", b""));
+    let plain = volume.new_file("plain", b"old");
+    let reserved = volume.new_file("reserved", b"");
     volume.allocate(reserved, 0, 10, RESERVE).unwrap();
     volume.force_full(true);
     assert_eq!(volume.write(plain, 0, b"new"), Err(Errno::ENOSPC));

@@ -7,7 +7,8 @@ use super::*;
 /// validator for YAML texts.
 fn validator(kind: FileKind) -> impl Fn(&str) -> Result<(), String> {
     const LOCATION: &str = "file:///schema.json";
-    let (mut compiler, mut schemas) = (boon::Compiler::new(), boon::Schemas::new());
+    let mut compiler = boon::Compiler::new();
+    let mut schemas = boon::Schemas::new();
     compiler.add_resource(LOCATION, schema(kind)).unwrap();
     let index = compiler.compile(LOCATION, &mut schemas).unwrap_or_else(|error| panic!("{error:#}"));
     move |yaml| {
@@ -66,7 +67,8 @@ faults: {between: 1s, kinds: [{crash: {nodes: one, for: 2s}}]}
         ("small", "small\nexpect: {linearisable: holds}", false),
     ] {
         let yaml = BASE.replacen(from, to, 1);
-        let (validated, parsed) = (validate(&yaml), hearsay_plan::campaign::parse("small.yaml", &yaml));
+        let validated = validate(&yaml);
+        let parsed = hearsay_plan::campaign::parse("small.yaml", &yaml);
         assert_eq!(validated.is_ok(), is_valid, "the schema on `{to}`: {validated:?}");
         assert_eq!(parsed.is_ok(), is_valid, "the parser on `{to}`: {parsed:?}");
     }

@@ -62,9 +62,12 @@ impl KubernetesArgs {
     pub(super) fn settings(&self) -> Settings {
         let mut settings = Settings::default();
         settings.image = self.image.clone().expect("clap requires an image");
-        (settings.context, settings.namespace) = (self.context.clone(), self.namespace.clone());
-        (settings.millicores, settings.memory) = (self.millicores, self.memory.clone());
-        (settings.start_timeout, settings.abandon_after) = (self.start_timeout, self.abandon_after);
+        settings.context = self.context.clone();
+        settings.namespace = self.namespace.clone();
+        settings.millicores = self.millicores;
+        settings.memory = self.memory.clone();
+        settings.start_timeout = self.start_timeout;
+        settings.abandon_after = self.abandon_after;
         settings.patch.clone_from(&self.patch);
         settings
     }

@@ -77,11 +77,13 @@ fn run_job(task: &Task, job: &Job<'_>) -> Result<Finished, Error> {
     let interrupted = Arc::default();
     watch_signals_in_stages(vec![vec![Arc::clone(&interrupted)], vec![job.abort_flag()]])
         .map_err(|error| Error::Cluster(error.to_string()))?;
-    let (shards, commit) = (counted(task.batch.shards, "shard"), hearsay_engine::commit());
+    let shards = counted(task.batch.shards, "shard");
+    let commit = hearsay_engine::commit();
     announce_wrapped(&format!("hearsay kubernetes, {}, {shards}, commit {commit}\n", task.seeds));
     show_inventory(job.inventory());
 
-    let (bar, heartbeat) = (progress_bar(None), Heartbeat::new("the Job"));
+    let bar = progress_bar(None);
+    let heartbeat = Heartbeat::new("the Job");
     let finished = job.execute(&interrupted, &|event| match event {
         Event::Progress(runs, shards) => {
             heartbeat.set(format!("{}, {shards}", counted(runs, "run")));

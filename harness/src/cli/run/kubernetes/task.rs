@@ -60,7 +60,8 @@ impl Task {
         let mut task = Task::default();
         task.batch.arguments = shard_arguments(matches)?;
         task.batch.shards = args.shards.expect("clap requires the shards");
-        (task.batch.files, task.batch.variables) = (args.file.clone(), args.env.clone());
+        task.batch.files = args.file.clone();
+        task.batch.variables = args.env.clone();
         task.batch.ignored_variables.clone_from(&args.ignore_env);
 
         match Cli::from_arg_matches(matches).map_err(|error| error.to_string())?.command {
@@ -72,7 +73,8 @@ impl Task {
     }
 
     fn prepare_run(&mut self, run: &RunArgs, cores: u32) -> Result<(), String> {
-        let (batch, seed) = (&mut self.batch, run.seed.unwrap_or_else(random_seed));
+        let batch = &mut self.batch;
+        let seed = run.seed.unwrap_or_else(random_seed);
         batch.campaigns = run.campaign.iter().chain(&run.more).cloned().collect();
         if let Some(stored) = batch.campaigns.iter().find(|name| paths::plan_of_stored_run(name).is_some()) {
             return Err(format!("{stored} is a stored run, which cannot be split into shards\nhelp: name a campaign"));
@@ -88,17 +90,22 @@ impl Task {
         batch.arguments.push(format!("--seed={seed}"));
         // A pod sees all cores of its node, but should use only those that it requested.
         batch.arguments.extend((run.sim && run.jobs.is_none()).then(|| format!("--jobs={cores}")));
-        (batch.store, batch.at_least) = (run.store.clone(), run.batch.at_least);
-        (batch.is_simulated, batch.retrieves_all) = (run.sim, run.store_all || run.keep_data);
+        batch.store = run.store.clone();
+        batch.at_least = run.batch.at_least;
+        batch.is_simulated = run.sim;
+        batch.retrieves_all = run.store_all || run.keep_data;
 
-        (self.outputs, self.results, self.json) = (run.batch.outputs.paths(), run.batch.results.clone(), run.json);
+        self.outputs = run.batch.outputs.paths();
+        self.results = run.batch.results.clone();
+        self.json = run.json;
         if !run.matrix.is_empty() {
             self.outputs.html.get_or_insert_with(|| pooled::default_page(run));
         }
         self.seeds = run.describe_seeds(seed);
         self.load(Variation::new(&run.set, &run.matrix, run.swarm), |campaign| run.plan_of(campaign, seed))?;
 
-        if let ([name], [chosen]) = (&self.batch.campaigns[..], &self.batch.chosen[..])
+        if let [name] = &self.batch.campaigns[..]
+            && let [chosen] = &self.batch.chosen[..]
             && let Some(campaign) = chosen.campaign.as_ref()
             && hearsay_workloads::campaign(name).is_none()
         {
@@ -113,9 +120,12 @@ impl Task {
         }
         let seed = explore.seed.unwrap_or_else(random_seed);
         self.batch.arguments.push(format!("--seed={seed}"));
-        (self.batch.campaigns, self.batch.store) = (vec![explore.campaign.clone()], explore.store.clone());
+        self.batch.campaigns = vec![explore.campaign.clone()];
+        self.batch.store = explore.store.clone();
 
-        (self.outputs, self.results, self.json) = (explore.outputs.paths(), explore.results.clone(), explore.json);
+        self.outputs = explore.outputs.paths();
+        self.results = explore.results.clone();
+        self.json = explore.json;
         self.seeds = format!("an exploration with seed {seed}");
         self.load(Variation::new(&explore.set, &[], false), |campaign| make_plan(campaign, seed))?;
         self.batch.continue_exploration().map_err(|error| error.to_string())

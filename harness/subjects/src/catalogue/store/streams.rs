@@ -95,7 +95,8 @@ pub(super) async fn send(node: Node<'_>, Request { key, value, .. }: &Request) -
 
 /// Returns the highest revision that the node knows.
 pub(super) fn revision(node: Node<'_>) -> Value {
-    let (storage, now) = (node.storage(), node.store.now_ms());
+    let storage = node.storage();
+    let now = node.store.now_ms();
     let rows = storage.rows.values();
 
     let latest = rows.filter_map(|versions| versions.iter().rfind(|version| node.has_replicated(version, now)));

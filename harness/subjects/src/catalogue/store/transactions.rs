@@ -17,7 +17,8 @@ pub(super) async fn txn(node: Node<'_>, request: &Request) -> Reply {
     let mut results = Vec::new();
 
     for step in items(&request.value) {
-        let (f, key) = (step[0].as_str().unwrap(), step[1].as_str().unwrap());
+        let f = step[0].as_str().unwrap();
+        let key = step[1].as_str().unwrap();
         let mut result = step.clone();
         match f {
             "r" if request.data == "list" => result[2] = items(&transaction.read(key)).into(),

@@ -33,7 +33,8 @@ impl Etcd {
             renewer.tokens.clone_from(&self.tokens);
             Task::spawn(renewer.keep_alive(node, lease.clone(), lifetime))
         });
-        let (key, value) = (encode(&request.key), encode(&request.value.to_string()));
+        let key = encode(&request.key);
+        let value = encode(&request.value.to_string());
         let body = json!({
             "compare": [{ "key": key, "target": "CREATE", "result": "EQUAL", "createRevision": "0" }],
             "success": [{ "requestPut": { "key": key, "value": value, "lease": lease } }],
@@ -49,7 +50,8 @@ impl Etcd {
     /// Releases a lock if this client still holds it. The renewals stop whatever the outcome is.
     pub(super) async fn release(&mut self, node: NodeId, request: &Request) -> Result<Answer, Answer> {
         let _renewals = self.renewals.remove(&request.key);
-        let (key, value) = (encode(&request.key), encode(&request.value.to_string()));
+        let key = encode(&request.key);
+        let value = encode(&request.value.to_string());
         let body = json!({
             "compare": [{ "key": key, "target": "VALUE", "result": "EQUAL", "value": value }],
             "success": [{ "requestDeleteRange": { "key": key } }],
@@ -60,7 +62,8 @@ impl Etcd {
     /// Renews a lease periodically. A slow renewal is not canceled while it can still arrive in time.
     async fn keep_alive(mut self, node: NodeId, lease: Value, lifetime: Duration) {
         let interval = lifetime / RENEWALS_PER_LEASE;
-        let (mut due, mut failures) = (Instant::now() + interval, 0);
+        let mut due = Instant::now() + interval;
+        let mut failures = 0;
         while failures < FAILED_RENEWALS_MAX {
             sleep_until(due).await;
             due = Instant::now() + interval;

@@ -100,7 +100,8 @@ impl Etcd {
                 Ok(Answer::Ok(Value::Null))
             }
             ("cas", _) => {
-                let (from, to) = (request.value[0].to_string(), request.value[1].to_string());
+                let from = request.value[0].to_string();
+                let to = request.value[1].to_string();
                 let body = json!({
                     "compare": [{ "key": key, "target": "VALUE", "result": "EQUAL", "value": encode(&from) }],
                     "success": [{ "requestPut": { "key": key, "value": encode(&to) } }],
@@ -117,7 +118,8 @@ impl Etcd {
         let steps = steps(request)?;
         let parse: Parse = if request.data == "list" { parse_list } else { parse_stored };
         let (mut values, compare) = self.snapshot(node, steps.iter().map(|step| step.key).collect(), parse).await?;
-        let (mut results, mut changed) = (Vec::new(), SortedSet::new());
+        let mut results = Vec::new();
+        let mut changed = SortedSet::new();
         for step in steps {
             let stored = values.get_mut(step.key).expect("the snapshot has the key of every step");
             results.push(step.completed(stored));
@@ -144,7 +146,8 @@ impl Etcd {
     }
 
     async fn transfer(&mut self, node: NodeId, transfer: &Value) -> Result<Answer, Answer> {
-        let (from, to) = (transfer[0].as_str().unwrap_or_default(), transfer[1].as_str().unwrap_or_default());
+        let from = transfer[0].as_str().unwrap_or_default();
+        let to = transfer[1].as_str().unwrap_or_default();
         let (found, compare) = self.snapshot(node, SortedSet::from_iter([from, to]), parse_balance).await?;
         let amount = transfer[2].as_i64().filter(|_| from != to).unwrap_or(0);
         let balance = |account: &str, change: i64| found[account].as_i64().unwrap_or(0).saturating_add(change).into();
@@ -158,7 +161,8 @@ impl Etcd {
         // The transaction only reads, so it has no effect whatever the error is.
         let found = self.ask(node, "/v3/kv/txn", &json!({ "success": ranges })).await;
         let found = found.map_err(|failure| Answer::Fail(failure.reason))?;
-        let (mut values, mut compare) = (SortedMap::new(), Vec::new());
+        let mut values = SortedMap::new();
+        let mut compare = Vec::new();
         for (index, &key) in keys.iter().enumerate() {
             let range = found["responses"][index].get("response_range");
             let range = range.ok_or_else(|| {
@@ -244,7 +248,8 @@ impl Session for Etcd {
 
     fn leads(&mut self, node: NodeId) -> BoxFuture<'_, Option<u64>> {
         async move {
-            let (path, body) = ("/v3/maintenance/status", json!({}));
+            let path = "/v3/maintenance/status";
+            let body = json!({});
             // Authenticating is slow, and not every version of etcd requires it for the status.
             let status = match post(&mut self.connect(node).await.ok()?, path, &body).await {
                 Ok(status) => status,

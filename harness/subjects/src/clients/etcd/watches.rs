@@ -59,7 +59,8 @@ impl Watch {
     /// Records the events in one line of the stream.
     fn receive(&mut self, line: &[u8]) -> Result<(), Answer> {
         for (revision, value) in events(line)? {
-            (self.revision, self.has_value) = (revision, !value.is_null());
+            self.revision = revision;
+            self.has_value = !value.is_null();
             self.pending.push(value);
         }
         Ok(())
@@ -141,7 +142,8 @@ mod tests {
 
     #[test]
     fn a_watch_of_an_absent_key_ends_at_a_delete_or_a_later_write() {
-        let (mut watch, absent) = (Watch::default(), Target::Absent(7));
+        let mut watch = Watch::default();
+        let absent = Target::Absent(7);
         assert!(watch.has_reached(absent));
         receive(&mut watch, &json!({ "kv": { "mod_revision": "3", "value": encode("1") } }));
         assert!(!watch.has_reached(absent));

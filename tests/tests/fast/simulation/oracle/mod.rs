@@ -76,7 +76,8 @@ fn verdicts_agree_with_the_truth() {
                 [Judgement::Violated, Judgement::Holds, Judgement::Unknown]
                     .map(|judgement| runs().filter(|run| run.judgement == judgement).count())
             });
-            let (violating, correct) = (flagged + missed + unknown, wrong + passed + doubted);
+            let violating = flagged + missed + unknown;
+            let correct = wrong + passed + doubted;
             let share = 100.0 * flagged as f64 / violating as f64;
             println!(
                 "| {evidence:?} | {model} | {subset} | {violating} | {flagged} ({share:.1}%) | {missed} | {unknown} | \
@@ -102,7 +103,8 @@ fn verdicts_agree_with_the_truth() {
 #[test]
 fn a_tombstone_that_was_dropped_early_is_not_a_lost_write() {
     require!(python);
-    let (store, mut survey) = (TestDirectory::new(), Survey::new());
+    let store = TestDirectory::new();
+    let mut survey = Survey::new();
     plans("4802+1").for_each(|plan| compare(&plan, store.path(), &mut survey));
     let run = &survey[&(Evidence::Complete, "acknowledged-writes".to_owned())][0];
     assert_eq!((run.anomalies, run.judgement), (0, Judgement::Holds));
@@ -111,7 +113,8 @@ fn a_tombstone_that_was_dropped_early_is_not_a_lost_write() {
 #[test]
 fn rare_runs_with_ties_and_unacknowledged_writes_agree_with_the_truth() {
     require!(python);
-    let (store, mut survey) = (TestDirectory::new(), Survey::new());
+    let store = TestDirectory::new();
+    let mut survey = Survey::new();
     ["7676+1", "8298+1", "8909+1", "11439+1", "12217+1", "15382+1", "19170+1", "20872+1", "24698+1"]
         .into_iter()
         .flat_map(plans)
@@ -182,7 +185,8 @@ fn compare(plan: &Plan, store: &Path, survey: &mut Survey) {
     let case = run.case.as_ref().map(Result::as_ref);
     let reduced = judge(Some(plan), RunRecord::new(case, &records, run.ran.clone()), Request::default());
 
-    let (mut reasons, mut differs) = (String::new(), false);
+    let mut reasons = String::new();
+    let mut differs = false;
     for (complete, reduced) in complete.verdicts.iter().zip(&reduced.verdicts) {
         let model = &complete.verdict.checker;
         let Some(mut anomalies) = anomalies(&truth, model) else { continue };
@@ -190,12 +194,14 @@ fn compare(plan: &Plan, store: &Path, survey: &mut Survey) {
         let is_hidden = matches!(anomalies.first(), Some(Anomaly::Hidden(_)));
 
         for (evidence, verdict) in [(Evidence::Complete, &complete.verdict), (Evidence::NoVersions, &reduced.verdict)] {
-            let (judgement, count) = (verdict.judgement, anomalies.len());
+            let judgement = verdict.judgement;
+            let count = anomalies.len();
             let comparison = Comparison { has_siblings: truth.has_siblings, judgement, anomalies: count, is_hidden };
             survey.entry((evidence, model.clone())).or_default().push(comparison);
 
             differs |= judgement != if count == 0 { Judgement::Holds } else { Judgement::Violated };
-            let (checker, oracle) = (verdict.explanation.join(" "), &anomalies[..count.min(3)]);
+            let checker = verdict.explanation.join(" ");
+            let oracle = &anomalies[..count.min(3)];
             writeln!(
                 reasons,
                 "{model} {evidence:?} {judgement:?} anomalies={count}\n  checker: {checker}\n  oracle: {oracle:?}"

@@ -213,7 +213,8 @@ impl Truth {
             if call.value.is_none() && call.context.is_none() {
                 self.calls[write].state = self.container_state(key, before);
             }
-            (self.calls[write].dot, self.calls[write].took_effect) = (dot, true);
+            self.calls[write].dot = dot;
+            self.calls[write].took_effect = true;
             return;
         }
     }
@@ -229,7 +230,8 @@ impl Truth {
         });
 
         let call = &mut self.calls[handling.write];
-        (call.stamp, call.clock) = (sent.or(acknowledged).unwrap_or(replica.last_stamp()), handling.clock);
+        call.stamp = sent.or(acknowledged).unwrap_or(replica.last_stamp());
+        call.clock = handling.clock;
         self.versions.entry((key, Version { stamp: call.stamp, value: call.value.clone() })).or_insert(call.id);
     }
 }
@@ -252,7 +254,8 @@ impl Inspector for Truth {
 
         if let ClientRequest::Write { context, .. } = request {
             let read = &self.calls[self.contexts[&(client, key.clone())]];
-            (call.state, call.context) = (read.state.clone(), read.context.clone());
+            call.state = read.state.clone();
+            call.context = read.context.clone();
             assert_eq!(CausalContext::decode(context, &key).ok().map(|sent| sent.vector), call.context);
         }
         self.timeline.extend(is_write.then_some(id));

@@ -126,7 +126,8 @@ pub(crate) fn add_fault_effects(steps: &mut [StepReport], plan: &Plan, faults: &
         if let Task::Inject { fault, .. } = &step.task
             && let Some(fault) = ineffective.get(&fault).filter(|fault| !is_avoided(fault))
         {
-            (report.status, report.result) = (StepStatus::Missed, without_effect(fault));
+            report.status = StepStatus::Missed;
+            report.result = without_effect(fault);
         }
     }
 }

@@ -79,7 +79,8 @@ impl Script<'_> {
         };
         self.requests.has_given_up().update(|has_missed| has_missed || status == StepStatus::Missed);
         let report = &mut self.reports.borrow_mut()[index];
-        (report.status, report.to) = (status, Some(now));
+        report.status = status;
+        report.to = Some(now);
         report.result = result;
     }
 }

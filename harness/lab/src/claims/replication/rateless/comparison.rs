@@ -58,7 +58,8 @@ impl Comparison {
                         row.default_tree = cost;
                     }
                     if row.best_shape.is_none() || cost.bytes < row.best_tree.bytes {
-                        (row.best_tree, row.best_shape) = (cost, Some((depth, fan_out)));
+                        row.best_tree = cost;
+                        row.best_shape = Some((depth, fan_out));
                     }
                 }
             }

@@ -64,7 +64,8 @@ fn saving(keys: usize, differing: usize, merkle: f64, rateless: f64) -> Figure {
 
 /// Tabulates the comparisons of a small and a large store, and checks the claim against them.
 fn compare_in_process(comparisons: &[Comparison; 2]) -> Section {
-    let (mut rows, mut figures) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut figures = Vec::new();
     for Comparison { keys, rows: measured, .. } in comparisons {
         for row in measured {
             let (depth, fan_out) = row.best_shape.unwrap_or_default();
@@ -151,7 +152,8 @@ fn compare_on_nodes(options: &Options, count: usize, differing: &[usize]) -> Res
     let config = ClusterConfig { reconciliation: Reconciliation::Rateless, ..base };
     let rateless = repair_on_nodes(options, &config, count, differing)?;
 
-    let (mut rows, mut figures) = (Vec::new(), Vec::new());
+    let mut rows = Vec::new();
+    let mut figures = Vec::new();
     for (index, (&differing, &(bytes, rounds))) in differing.iter().zip(&rateless).enumerate() {
         let (tree_bytes, tree_rounds) =
             trees.iter().map(|costs| costs[index]).min().expect("at least one tree was measured");

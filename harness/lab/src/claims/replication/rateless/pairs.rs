@@ -176,7 +176,8 @@ impl TablePair {
             let rng = ChaCha8Rng::from_seed([0; 32]);
             AntiEntropy::new(&ring(), node, 0, node.0.into(), rng, Time(0)).with_limits(fan_out, 0)
         });
-        let (hosts, mut cost) = (&mut self.hosts, Cost::default());
+        let hosts = &mut self.hosts;
+        let mut cost = Cost::default();
         let ((), cpu_us) = timed(|| {
             nodes[0].request_session(Time(0), NODES[1], &mut hosts[0]);
             for (from, to) in (0..ROUNDS_MAX).flat_map(|_| [(0, 1), (1, 0)]) {
@@ -237,7 +238,8 @@ impl VectorPair {
                 let Some(message) = sent.take() else { break };
                 let received = transmit(&PeerMessage::Causal(CausalMessage::Exchange(message)), cost);
                 let PeerMessage::Causal(CausalMessage::Exchange(message)) = received else { break };
-                let (store, durable) = (&mut self.stores[to], &mut WriteBatch::default());
+                let store = &mut self.stores[to];
+                let durable = &mut WriteBatch::default();
                 let reaction = self.exchanges[to].on_message(Time(0), NODES[from], message, store, durable);
                 sent = reaction.and_then(|reaction| reaction.send);
                 cost.rounds += 0.5;

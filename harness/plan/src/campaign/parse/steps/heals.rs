@@ -145,7 +145,13 @@ impl Parser<'_> {
     fn link_targets(&self, index: usize) -> &[NodeId] {
         let FaultSource::Kind(kind) = &self.faults[index].source else { return &[] };
         let is_on_links = matches!(self.fault(index).kind(), "partition" | "links") && !self.moving.contains(&index);
-        if let (Some(Target::Nodes(nodes)), true) = (&kind.target, is_on_links) { nodes } else { &[] }
+        if let Some(Target::Nodes(nodes)) = &kind.target
+            && is_on_links
+        {
+            nodes
+        } else {
+            &[]
+        }
     }
 
     /// Returns whether `nodes` include all targets of such a fault.
