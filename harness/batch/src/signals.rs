@@ -37,7 +37,9 @@ pub fn watch_signals_in_stages(stages: Vec<Vec<Arc<AtomicBool>>>) -> Result<(), 
                 hearsay_machine::signals::propagate_ctrl_c();
                 std::process::exit(i32::from(Outcome::HarnessFailed.exit_code()));
             };
-            flags.iter().for_each(|flag| flag.store(true, Ordering::Relaxed));
+            for flag in &flags {
+                flag.store(true, Ordering::Relaxed);
+            }
         }
     });
     Ok(())

@@ -63,9 +63,15 @@ pub(crate) fn add_remainder(value: &Value, path: &str, omitted: &mut Omitted) {
         // An extension only holds text for YAML anchors or other tools, so its name is enough.
         Value::Object(map) if !path.starts_with("x-") => {
             let separator = if path.is_empty() { "" } else { "." };
-            map.iter().for_each(|(key, value)| add_remainder(value, &format!("{path}{separator}{key}"), omitted));
+            for (key, value) in map {
+                add_remainder(value, &format!("{path}{separator}{key}"), omitted);
+            }
         }
-        Value::Array(list) => list.iter().for_each(|item| add_remainder(item, path, omitted)),
+        Value::Array(list) => {
+            for item in list {
+                add_remainder(item, path, omitted);
+            }
+        }
         _ => {
             let known = EXPLANATIONS.iter().find(|(prefix, _)| path.starts_with(prefix));
             omitted.entry(path.to_owned()).or_insert_with(|| known.map_or("", |(_, text)| text).to_owned());

@@ -41,14 +41,20 @@ pub(crate) fn convert(mut config: Value, all_services: &[String], directory: &Pa
 
     names::convert(&name, &mut config, &mut roles);
     convert_dependencies(&mut roles);
-    roles.iter_mut().for_each(service::convert);
+    for role in &mut roles {
+        service::convert(role);
+    }
     let images = images::convert(&name, &mut roles);
     let files = storage::convert(&mut config, &mut roles, directory);
     if !roles.iter().any(|role| role.clients) {
-        roles.iter_mut().for_each(|role| role.clients = !role.job);
+        for role in &mut roles {
+            role.clients = !role.job;
+        }
     }
 
-    roles.iter_mut().for_each(|role| add_remainder(&role.keys, "", &mut role.omitted));
+    for role in &mut roles {
+        add_remainder(&role.keys, "", &mut role.omitted);
+    }
     add_remainder(&config, "", &mut omitted);
     Ok(Project { name: names::simplify(&name), images, roles, files, omitted })
 }

@@ -50,8 +50,12 @@ fn render_role(role: &Role, block: &mut Block<'_>) {
     block.map("depends_on", &role.depends_on);
     block.optional("restart", role.restart);
 
-    role.entrypoint.iter().for_each(|words| block.list("entrypoint", words));
-    role.command.iter().for_each(|words| block.list("command", words));
+    if let Some(words) = &role.entrypoint {
+        block.list("entrypoint", words);
+    }
+    if let Some(words) = &role.command {
+        block.list("command", words);
+    }
     block.optional("working_dir", role.working_dir.as_deref());
     block.optional("user", role.user.as_deref());
     block.optional("stop_signal", role.stop_signal);
@@ -69,17 +73,23 @@ fn render_role(role: &Role, block: &mut Block<'_>) {
     block.set("tmpfs", &role.tmpfs);
     block.set("read_only", &role.read_only);
 
-    role.health_check.iter().for_each(|words| block.list("health_check", words));
+    if let Some(words) = &role.health_check {
+        block.list("health_check", words);
+    }
     if let Some(port) = role.ready_port {
         block.line(&format!("ready: {{tcp: \"{{address}}:{port}\"}}"));
     }
 
     comment_on_omitted(&role.omitted, block);
-    role.notes.iter().for_each(|note| block.comment(&format!("Review: {note}")));
+    for note in &role.notes {
+        block.comment(&format!("Review: {note}"));
+    }
 }
 
 fn comment_on_omitted(omitted: &Omitted, block: &mut Block<'_>) {
-    describe(omitted).iter().for_each(|line| block.comment(&format!("Not carried over: {line}")));
+    for line in &describe(omitted) {
+        block.comment(&format!("Not carried over: {line}"));
+    }
 }
 
 /// Returns one line for each group of keys that have the same explanation.
@@ -93,7 +103,9 @@ fn describe(omitted: &Omitted) -> Vec<String> {
 /// Joins the names that have the same text.
 fn group<'a>(pairs: impl Iterator<Item = (String, &'a str)>) -> impl Iterator<Item = (String, String)> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
-    pairs.for_each(|(text, name)| groups.entry(text).or_default().push(name));
+    for (text, name) in pairs {
+        groups.entry(text).or_default().push(name);
+    }
     groups.into_iter().map(|(text, names)| (text, names.join(", ")))
 }
 

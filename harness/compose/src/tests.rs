@@ -48,7 +48,9 @@ fn every_remaining_key_is_named_in_both_places_without_its_value() {
     let keys = "future.list.nested future.flag stop_signal command environment.UNSET deploy.resources.limits.cpus \
                 volumes[/d].volume.future volumes.v.external x-common";
     for text in [subject::render(&project), subject::warnings(&project).concat()] {
-        keys.split(' ').for_each(|key| assert!(text.contains(key), "{key}: {text}"));
+        for key in keys.split(' ') {
+            assert!(text.contains(key), "{key}: {text}");
+        }
         assert!(!text.contains("hunter2") && !text.contains("replicas"), "{text}");
     }
 }

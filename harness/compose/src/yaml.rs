@@ -40,7 +40,9 @@ impl Block<'_> {
             self.line(&line);
         } else {
             self.line(&format!("{key}:"));
-            items.iter().for_each(|item| self.line(&format!("  - {item}")));
+            for item in &items {
+                self.line(&format!("  - {item}"));
+            }
         }
     }
 
@@ -55,7 +57,9 @@ impl Block<'_> {
     pub(crate) fn map(&mut self, key: &str, entries: &BTreeMap<String, String>) {
         if !entries.is_empty() {
             self.line(&format!("{key}:"));
-            entries.iter().for_each(|(name, value)| self.line(&format!("  {}: {}", scalar(name), scalar(value))));
+            for (name, value) in entries {
+                self.line(&format!("  {}: {}", scalar(name), scalar(value)));
+            }
         }
     }
 }

@@ -94,7 +94,9 @@ impl Batch {
             .filter_map(|chosen| chosen.campaign.as_ref())
             .try_for_each(|campaign| files.add_programs(campaign))?;
         self.files.iter().try_for_each(|path| files.add_tree(path))?;
-        self.states.values().filter(|state| state.exists()).for_each(|state| files.add_to_store(state));
+        for state in self.states.values().filter(|state| state.exists()) {
+            files.add_to_store(state);
+        }
         files.add_inputs()?;
 
         let name = |path: &PathBuf| {

@@ -162,12 +162,9 @@ impl Plan {
         let members = members_at_end(self);
         let positions = Cluster::new(count(&members), self.subject.as_ref(), &self.zones);
         let mut fault = positions.sample(kind, variant, rng).limited_to(kind.packets.clone());
-        positions
-            .members
-            .into_iter()
-            .zip(members)
-            .rev()
-            .for_each(|(position, member)| fault.exchange(position, member));
+        for (position, member) in positions.members.into_iter().zip(members).rev() {
+            fault.exchange(position, member);
+        }
         fault
     }
 

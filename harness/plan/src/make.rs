@@ -163,6 +163,8 @@ pub(crate) fn route_operations(plan: &mut Plan) {
     route_through_outsiders(plan);
     // The members of a scenario change at times that only the run knows.
     if let Some(coordinators) = Coordinators::of(plan).filter(|_| !plan.is_scenario()) {
-        plan.operations.iter_mut().for_each(|operation| coordinators.redirect(operation.at_ms, &mut operation.node));
+        for operation in &mut plan.operations {
+            coordinators.redirect(operation.at_ms, &mut operation.node);
+        }
     }
 }

@@ -123,7 +123,9 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     }
 
     if sampled.faults != campaign.faults {
-        sampled.limits.values_mut().for_each(|(lower, _)| *lower = 0);
+        for (lower, _) in sampled.limits.values_mut() {
+            *lower = 0;
+        }
     }
     if sampled.by_promise {
         sampled.expect = expected_in_zones(

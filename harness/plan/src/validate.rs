@@ -120,7 +120,9 @@ impl Plan {
     fn validate_settings(&self, problems: &mut Problems) {
         let name = self.workload.name();
         let keys: Vec<_> = keys_of_workload(name).iter().copied().filter(is_setting).collect();
-        self.workload.load().settings.problems(&keys).into_iter().for_each(|problem| problems.add(problem));
+        for problem in self.workload.load().settings.problems(&keys) {
+            problems.add(problem);
+        }
         if (self.workload.data_type().is_some() || self.workload.command().is_some()) && self.subject.is_none() {
             problems.add(format!("the `{name}` workload needs a subject"));
         }

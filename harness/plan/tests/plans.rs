@@ -460,7 +460,11 @@ fn invalid_plans_are_rejected_with_a_reason() {
         "write the same value",
     );
 
-    let many = problems(|plan| plan.operations.iter_mut().for_each(|operation| operation.client = 77));
+    let many = problems(|plan| {
+        for operation in &mut plan.operations {
+            operation.client = 77;
+        }
+    });
     assert!(many.len() == 21 && many[20].starts_with("and "), "{many:#?}");
     assert!(problems(set(&[])).is_empty(), "a plan without faults is valid");
 }

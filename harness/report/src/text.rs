@@ -106,7 +106,9 @@ impl Layout {
         text.rules(&report.rules);
         if !report.pending.is_empty() {
             text.add_section("Still pending at the convergence deadline");
-            report.pending.iter().for_each(|sentence| text.item(sentence));
+            for sentence in &report.pending {
+                text.item(sentence);
+            }
         }
         text.end_run(report, verbose)
     }
@@ -175,7 +177,9 @@ impl ReportWriter {
     fn with_title(layout: Layout, title: &str, notes: &[String]) -> ReportWriter {
         let mut text = ReportWriter::new(layout);
         text.line(title);
-        notes.iter().for_each(|note| text.line(note));
+        for note in notes {
+            text.line(note);
+        }
         text
     }
 
@@ -271,7 +275,9 @@ impl ReportWriter {
             table.add_row(vec![step.number.to_string(), steps::line(step), steps::start(step)], vec![text]);
         }
         self.table("Steps", &table);
-        omission.iter().for_each(|sentence| self.item(sentence));
+        if let Some(sentence) = &omission {
+            self.item(sentence);
+        }
     }
 
     /// Adds the table of faults, with their times and evidence.
@@ -355,7 +361,9 @@ impl ReportWriter {
         let figures = gossip_figures(verdicts);
         if !figures.is_empty() {
             self.add_section(figures::HEADING);
-            figures.iter().for_each(|(name, value)| self.item(&format!("{name}: {value}")));
+            for (name, value) in &figures {
+                self.item(&format!("{name}: {value}"));
+            }
         }
     }
 
@@ -363,14 +371,18 @@ impl ReportWriter {
     fn staleness(&mut self, measurement: Option<StalenessMeasurement>, with_curves: bool) {
         let Some(measurement) = measurement else { return };
         self.add_section(staleness::HEADING);
-        staleness::summary(&measurement).iter().for_each(|(name, value)| self.item(&format!("{name}: {value}")));
+        for (name, value) in &staleness::summary(&measurement) {
+            self.item(&format!("{name}: {value}"));
+        }
 
         if let Some(figures) =
             measurement.figures.ok().filter(|it| with_curves && it.reads().fresh < it.reads().total())
         {
             let (headings, rows) = staleness::curve_table(&figures);
             let mut table = Table::new(&headings.iter().map(String::as_str).collect::<Vec<_>>(), "");
-            rows.into_iter().for_each(|row| table.add_row(row, Vec::new()));
+            for row in rows {
+                table.add_row(row, Vec::new());
+            }
             self.line("");
             self.out.push_str(&table.render(self.layout));
         }
@@ -405,7 +417,9 @@ impl ReportWriter {
         self.gaps(&results.coverage);
         if !results.unavailable.kinds.is_empty() {
             self.add_section(crate::unavailable::HEADING);
-            crate::unavailable::sentences(&results.unavailable).for_each(|sentence| self.item(sentence));
+            for sentence in crate::unavailable::sentences(&results.unavailable) {
+                self.item(sentence);
+            }
         }
     }
 
@@ -413,9 +427,9 @@ impl ReportWriter {
         let counted = Vec::from_iter(coverage.models.iter().filter(|covered| !covered.opportunities.is_empty()));
         if !counted.is_empty() {
             self.add_section(OPPORTUNITIES_HEADING);
-            counted
-                .iter()
-                .for_each(|it| self.item(&format!("{}: {}", it.model, describe_opportunities(&it.opportunities))));
+            for it in &counted {
+                self.item(&format!("{}: {}", it.model, describe_opportunities(&it.opportunities)));
+            }
         }
     }
 
@@ -428,24 +442,32 @@ impl ReportWriter {
     fn problems(&mut self, problems: &[Problem], roles: &NodeRoles) {
         if !problems.is_empty() {
             self.add_section("Problems");
-            problems.iter().for_each(|problem| self.item(&roles.label(&problem.message)));
+            for problem in problems {
+                self.item(&roles.label(&problem.message));
+            }
         }
     }
 
     fn rules(&mut self, rules: &[AppliedRule]) {
         if !rules.is_empty() {
             self.add_section("Rules that applied (see docs/reference/rules.md)");
-            rules.iter().for_each(|rule| self.item(&rule.to_string()));
+            for rule in rules {
+                self.item(&rule.to_string());
+            }
         }
     }
 
     fn explanation(&mut self, verdict: &Verdict) {
         self.add_section(&format!("{}: {}", verdict.checker, verdict.judgement));
-        verdict.explanation.iter().for_each(|sentence| self.item(sentence));
+        for sentence in &verdict.explanation {
+            self.item(sentence);
+        }
         if explains_one_of_many(verdict) {
             self.item(&format!("(This is the clearest of {} violations.)", verdict.violations));
         }
-        verdict.assumptions.iter().for_each(|assumption| self.item(&format!("assumed: {assumption}")));
+        for assumption in &verdict.assumptions {
+            self.item(&format!("assumed: {assumption}"));
+        }
     }
 }
 

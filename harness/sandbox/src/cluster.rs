@@ -302,7 +302,9 @@ impl Place for LowPriority {
 /// Writes the current address of a node that joined later to its file, as an operator would after a move.
 fn update_join_address(mut config: NodeConfig, network: &Network, path: &Path) {
     let address = (network.node_address(config.node.0), NODE_PORT).into();
-    config.join.iter_mut().for_each(|join| join.address = Address::Ip(address));
+    if let Some(join) = &mut config.join {
+        join.address = Address::Ip(address);
+    }
     // After an error, the node reports that it cannot use its file or its former address.
     let _ = config.to_yaml().map(|text| fs::write(path, text));
 }

@@ -128,7 +128,9 @@ impl EventWatch {
     pub(crate) fn arm(&self, trigger: &Trigger) -> Result<(), String> {
         let matcher = trigger.event.matcher().map_err(|(message, _)| message)?;
         // Earlier lines must not count.
-        trigger.nodes.iter().for_each(|&node| self.drain_log(node));
+        for &node in &trigger.nodes {
+            self.drain_log(node);
+        }
 
         let trigger = trigger.clone();
         let counts = SortedMap::new();

@@ -48,7 +48,9 @@ impl LogWatch {
 
     /// Checks the rest of the logs after all nodes have stopped. Returns `None` if the check failed.
     pub(crate) fn finish(self, load_began: Option<Instant>, shutdown_began: Instant) -> Option<Verdict> {
-        self.logs.iter().for_each(|log| log.follow(FORBIDDEN_LOGS, None));
+        for log in &self.logs {
+            log.follow(FORBIDDEN_LOGS, None);
+        }
 
         let checker = Arc::into_inner(self.checker)?.into_inner().ok()?;
         let since_start = |instant: Instant| instant.saturating_duration_since(self.began);

@@ -349,7 +349,9 @@ impl Primitives for Machine {
     async fn pause(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<Option<PausedProcess>> {
         let pause = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| match machine.pause(node) {
             Ok(seen) => {
-                machine.tools.links.iter().for_each(|links| links.pauses(node));
+                if let Ok(links) = &machine.tools.links {
+                    links.pauses(node);
+                }
                 evidence.took(seen.took);
                 evidence.number(format!("{node}_stopped_us"), micros(seen.took));
                 evidence.say(format!(
@@ -388,7 +390,9 @@ impl Primitives for Machine {
     async fn resume(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {
         let resume = move |machine: &mut MachineTools<'_>, evidence: &mut Evidence| match machine.nodes.proceed(node) {
             Ok(seen) => {
-                machine.tools.links.iter().for_each(|links| links.on_resume(node));
+                if let Ok(links) = &machine.tools.links {
+                    links.on_resume(node);
+                }
                 evidence.number(format!("{node}_running_us"), micros(seen.took));
                 Ok(true)
             }
@@ -444,7 +448,11 @@ impl Primitives for Machine {
     }
 
     fn update_names(&self, nodes: &[NodeId]) {
-        self.network.iter().for_each(|network| nodes.iter().for_each(|&node| network.names.publish(node)));
+        if let Some(network) = &self.network {
+            for &node in nodes {
+                network.names.publish(node);
+            }
+        }
     }
 
     async fn set_lookups(

@@ -253,7 +253,9 @@ impl Nodes {
 
         let pid = child.id();
         slot.starts = start;
-        slot.supervisor.iter_mut().for_each(restarts::Supervisor::on_start);
+        if let Some(supervisor) = &mut slot.supervisor {
+            supervisor.on_start();
+        }
         slot.running =
             Some(Running { pid, start, shutdown_start: None, may_fail: false, log_start, sidecar_status, namespace });
         drop(slots);
@@ -484,11 +486,17 @@ impl Nodes {
         let mut slots = self.shared.lock();
         let slot = slots.get_mut(&node).ok_or(ProcessError::Unknown(node))?;
         slot.collect_sidecar_failures(node);
-        slot.supervisor.iter_mut().filter(|_| ends).for_each(|supervisor| supervisor.hold(signal));
+        if let Some(supervisor) = &mut slot.supervisor
+            && ends
+        {
+            supervisor.hold(signal);
+        }
         let running = slot.running.as_mut().ok_or(ProcessError::NotRunning(node))?;
         if ends && running.shutdown_start.is_none() {
             running.shutdown_start = Some(logs::position(&slot.places.log));
-            running.namespace.iter().for_each(PidNamespace::forget_orphans);
+            if let Some(namespace) = &running.namespace {
+                namespace.forget_orphans();
+            }
         }
         if signal == self.shared.place.stop_signal_of(node) {
             exits::stop_wrapper(running.pid, signal);

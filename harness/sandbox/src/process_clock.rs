@@ -153,7 +153,9 @@ pub(crate) fn skew(pid: u32, offset_ns: i64) -> io::Result<()> {
     let seconds = offset_ns.div_euclid(SECOND_NS);
     let rest = offset_ns.rem_euclid(SECOND_NS);
     let mut patch: Vec<u8> = [seconds, rest, rest / 1_000].iter().flat_map(|number| number.to_le_bytes()).collect();
-    FUNCTIONS.iter().for_each(|(_, code)| patch.extend_from_slice(code));
+    for (_, code) in &FUNCTIONS {
+        patch.extend_from_slice(code);
+    }
     vdso.write(vdso.free_space, &patch)?;
     for (entry, target) in vdso.entries.into_iter().zip(targets(vdso.free_space)) {
         vdso.write(entry, &jump(entry, target))?;

@@ -67,7 +67,9 @@ fn network_of(pid: u32) -> Option<u64> {
 fn sample_all(nodes: &Nodes, time: u64) -> Vec<ResourceSample> {
     let mut networks: SortedMap<u64, Vec<u32>> = SortedMap::new();
     for pid in all_processes().into_iter().flatten().flatten().map(|process| process.pid.cast_unsigned()) {
-        network_of(pid).into_iter().for_each(|network| networks.entry(network).or_default().push(pid));
+        if let Some(network) = network_of(pid) {
+            networks.entry(network).or_default().push(pid);
+        }
     }
     network_of(std::process::id()).inspect(|own| _ = networks.remove(own));
 

@@ -85,7 +85,9 @@ pub(crate) fn reserve_space(directory: &Path) -> std::io::Result<std::fs::File> 
 pub(crate) fn save_facts(plan: &Plan, directory: &RunDirectory, mut facts: Facts) -> Result<(), StoreError> {
     if plan.subject.is_none() {
         // The simulator must be able to reproduce the signature, and it knows only the message.
-        facts.exits.iter_mut().for_each(|exit| exit.signature.clone_from(&exit.crash));
+        for exit in &mut facts.exits {
+            exit.signature.clone_from(&exit.crash);
+        }
     }
     if let Some(password) = plan.subject.as_ref().and_then(|subject| subject.password().ok()?) {
         let incidents = facts.incidents.iter_mut().map(|incident| &mut incident.problem.message);
@@ -119,10 +121,16 @@ pub(crate) fn append_fault_line(file: &mut JsonLines, line: &FaultLine<'_>) -> R
 fn redact_evidence(value: &mut Value, is_text: bool) {
     match value {
         Value::String(text) if is_text => *text = Password::redact_all(text),
-        Value::Array(items) => items.iter_mut().for_each(|item| redact_evidence(item, is_text)),
-        Value::Object(fields) => fields.iter_mut().for_each(|(name, field)| {
-            redact_evidence(field, matches!(name.as_str(), "sentences" | "left_out" | "text"));
-        }),
+        Value::Array(items) => {
+            for item in items.iter_mut() {
+                redact_evidence(item, is_text);
+            }
+        }
+        Value::Object(fields) => {
+            for (name, field) in fields.iter_mut() {
+                redact_evidence(field, matches!(name.as_str(), "sentences" | "left_out" | "text"));
+            }
+        }
         _ => {}
     }
 }

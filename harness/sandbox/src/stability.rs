@@ -29,7 +29,9 @@ pub(crate) async fn run_and_watch(plan: &Plan, environment: &dyn Environment, no
         () = environment.ended_early() => None,
         problem = watch(plan, environment, nodes) => problem,
     };
-    problem.into_iter().for_each(|message| outcome.problem(ProblemKind::HealNotProven, message));
+    if let Some(message) = problem {
+        outcome.problem(ProblemKind::HealNotProven, message);
+    }
     outcome
 }
 
@@ -43,7 +45,9 @@ async fn watch(plan: &Plan, environment: &dyn Environment, nodes: &Nodes) -> Opt
         // A node may exit for as long as another one is slow to recover.
         let others = all_nodes(plan).into_iter().filter(|node| !looping.contains(node) && nodes.is_up(*node));
         let others_serve = join_all(others.map(|node| primitives.reach(node))).await.iter().all(Result::is_ok);
-        looping.iter().filter(|_| others_serve).for_each(|&node| nodes.report_crash_loop(node));
+        for &node in looping.iter().filter(|_| others_serve) {
+            nodes.report_crash_loop(node);
+        }
         return (!others_serve).then(|| format!("{first} kept exiting while another node had not recovered"));
     }
 

@@ -245,7 +245,11 @@ impl Cluster {
         let open = clients.expect("the same clients were created at the start");
 
         let running = self.nodes.running();
-        let allow_exits = |may| running.iter().for_each(|&node| drop(self.nodes.may_end(node, may)));
+        let allow_exits = |may| {
+            for &node in &running {
+                drop(self.nodes.may_end(node, may));
+            }
+        };
         allow_exits(true);
         let support = self.clients.factory.probe_deletes(open(), servers).await;
         allow_exits(false);
@@ -348,7 +352,9 @@ impl System for Cluster {
 
     fn start_programs(&self, load_began: Instant) {
         self.assertions.begin_load(load_began);
-        self.programs.iter().for_each(|programs| programs.start(load_began));
+        if let Some(programs) = &self.programs {
+            programs.start(load_began);
+        }
     }
 
     async fn finish_programs(&self, load_began: Instant) -> anyhow::Result<()> {

@@ -30,7 +30,9 @@ pub(crate) fn start_independent(places: &Places, nodes: &Nodes, network: &Networ
     for &(node, _) in places.members.all.iter() {
         let version = places.versions_of(node).current();
         nodes.set_image(node, version.image.clone());
-        version.role.iter().flat_map(|role| &role.hostname).for_each(|name| nodes.set_host_name(node, name));
+        for name in version.role.iter().flat_map(|role| &role.hostname) {
+            nodes.set_host_name(node, name);
+        }
         if version.image.is_some() {
             // As in Docker, any user may listen on port 80. If this fails, a server that needs it says so.
             let allow = || std::fs::write("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0");

@@ -52,7 +52,9 @@ impl Version {
             found.clone().configured(&mut self.subject.first, self.role.as_ref()).map_err(anyhow::Error::msg)?;
         let mut on_node = ImageRoot::new(sandbox, configured, &node.to_string());
         on_node.store_volumes_on(Path::new(data));
-        self.role.iter().flat_map(|role| &role.hostname).for_each(|name| on_node.set_host_name(name));
+        for name in self.role.iter().flat_map(|role| &role.hostname) {
+            on_node.set_host_name(name);
+        }
 
         let mut on_clients = ImageRoot::new(sandbox, found, "clients");
         for &directory in shared {
@@ -61,9 +63,13 @@ impl Version {
         }
         on_node.share(files, files);
         on_node.share(data, data);
-        self.subject.data_mount.iter().for_each(|path| on_node.share_as_volume(data, path));
+        if let Some(path) = &self.subject.data_mount {
+            on_node.share_as_volume(data, path);
+        }
         // All nodes with this image share one root on the clients' network.
-        Path::new(files).parent().into_iter().for_each(|all_files| on_clients.share(all_files, all_files));
+        if let Some(all_files) = Path::new(files).parent() {
+            on_clients.share(all_files, all_files);
+        }
         self.image = Some(on_node);
         self.clients_image = Some(on_clients);
         Ok(())

@@ -178,8 +178,12 @@ fn narrow(context: &Context, mut injector: Faults) {
     let fault = links_fault("f1", &[(node(1), node(2))], narrow);
     injector.inject(&fault).expect("injecting");
     let began = Instant::now();
-    (0..20).for_each(|number| link.send(number));
-    (0..20).for_each(|number| assert_eq!(link.receive(), number));
+    for number in 0..20 {
+        link.send(number);
+    }
+    for number in 0..20 {
+        assert_eq!(link.receive(), number);
+    }
     assert!(began.elapsed() >= Duration::from_millis(70), "{:?}", began.elapsed());
     assert_eq!(injector.heal(&fault).expect("healing").bit, Some(true));
 }
@@ -192,7 +196,9 @@ fn held_packet_meets_partition(context: &Context, mut injector: Faults) {
     let barrier = barrier(context, &mut injector);
 
     injector.inject(&slow).expect("injecting");
-    (0..10).for_each(|number| link.send(number));
+    for number in 0..10 {
+        link.send(number);
+    }
     barrier.transmit();
 
     // Healing the slow link releases its packets into the partition.
@@ -210,12 +216,16 @@ fn heal_releases_queued_packets(context: &Context, mut injector: Faults) {
     let link = Link::of(context, node(1), node(2));
     let fault = links_fault("f1", &[(node(1), node(2)), (node(2), node(1))], latency(FOREVER_MS));
     injector.inject(&fault).expect("injecting");
-    (0..10).for_each(|number| link.send(number));
+    for number in 0..10 {
+        link.send(number);
+    }
     barrier(context, &mut injector).transmit();
 
     let healed = injector.heal(&fault).expect("healing");
     assert_eq!(healed.healed, Some(true), "{healed:?}");
-    (0..10).for_each(|number| assert_eq!(link.receive(), number));
+    for number in 0..10 {
+        assert_eq!(link.receive(), number);
+    }
     link.transmit();
 }
 

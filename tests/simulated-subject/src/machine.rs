@@ -251,7 +251,9 @@ impl Primitives for Machine {
             return unsupported("slow, full or failing disks");
         }
         let mut store = self.store.lock();
-        nodes.iter().for_each(|node| store.node_mut(*node).holds_syncs = true);
+        for node in nodes {
+            store.node_mut(*node).holds_syncs = true;
+        }
         Ok(Some(Syncs::default()))
     }
 

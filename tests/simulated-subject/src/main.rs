@@ -114,7 +114,9 @@ fn print_scorecard(source: &Source, seeds: &[u64]) -> anyhow::Result<ExitCode> {
 
     print!("{scorecard}");
     let failures = scorecard.failures();
-    failures.iter().for_each(|failure| println!("error: {failure}"));
+    for failure in &failures {
+        println!("error: {failure}");
+    }
     println!("help: `--replay SEED{}` shows a run", source.options());
     Ok(if failures.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

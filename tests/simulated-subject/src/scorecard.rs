@@ -118,7 +118,9 @@ fn write_table(f: &mut fmt::Formatter<'_>, header: &[&str], rows: Vec<(String, V
     for (name, counts) in rows {
         table.add_row([name].into_iter().chain(counts.iter().map(ToString::to_string)));
     }
-    table.column_iter_mut().skip(1).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+    for column in table.column_iter_mut().skip(1) {
+        column.set_cell_alignment(CellAlignment::Right);
+    }
     writeln!(f, "{}\n", table.trim_fmt())
 }
 

@@ -52,7 +52,9 @@ impl Testbed for Machine {
 
     fn sync_disks(&self) -> HarnessResult<()> {
         let mut store = self.store.lock();
-        store.ids().for_each(|node| store.node_mut(node).disk.sync());
+        for node in store.ids() {
+            store.node_mut(node).disk.sync();
+        }
         Ok(())
     }
 

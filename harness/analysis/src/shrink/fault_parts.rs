@@ -54,9 +54,15 @@ fn visit_lists(data: &mut Value, visit: &mut impl FnMut(&mut Vec<Value>)) {
     match data {
         Value::Array(elements) => {
             visit(elements);
-            elements.iter_mut().for_each(|element| visit_lists(element, visit));
+            for element in elements.iter_mut() {
+                visit_lists(element, visit);
+            }
         }
-        Value::Object(fields) => fields.values_mut().for_each(|field| visit_lists(field, visit)),
+        Value::Object(fields) => {
+            for field in fields.values_mut() {
+                visit_lists(field, visit);
+            }
+        }
         _ => {}
     }
 }

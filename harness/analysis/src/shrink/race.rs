@@ -96,7 +96,9 @@ impl<R: Send> Coordinator for Race<'_, R> {
             runs if self.is_rejected(runs) => &self.cancelled[index..=index],
             _ => &[],
         };
-        decided.iter().for_each(|flag| flag.store(true, Ordering::Relaxed));
+        for flag in decided {
+            flag.store(true, Ordering::Relaxed);
+        }
     }
 }
 

@@ -223,7 +223,9 @@ impl<'a> Search<'a> {
             }
             let RaceResult { winner, rejected, tried } = real.race(&plans, self.anomaly);
             self.tried.fetch_add(tried, Ordering::Relaxed);
-            rejected.into_iter().for_each(|index| self.reject(&plans[index]));
+            for index in rejected {
+                self.reject(&plans[index]);
+            }
             if let Some((index, witness)) = winner {
                 return Some((numbers[index], plans.swap_remove(index), witness));
             }

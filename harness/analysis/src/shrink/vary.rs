@@ -31,7 +31,9 @@ pub(super) fn varied(plan: &Plan, number: u64) -> Plan {
     for client_operations in plan.operations.chunk_by_mut(|one, other| one.client == other.client) {
         let mut times: Vec<u64> = client_operations.iter().map(|operation| operation.at_ms).collect();
         times.sort_unstable();
-        client_operations.iter_mut().zip(times).for_each(|(operation, at_ms)| operation.at_ms = at_ms);
+        for (operation, at_ms) in client_operations.iter_mut().zip(times) {
+            operation.at_ms = at_ms;
+        }
     }
     plan
 }

@@ -79,11 +79,17 @@ pub(super) fn without_waits<'a>(plan: &Plan, case: &'a Case) -> Cow<'a, Case> {
     let mut case = case.clone();
     for operation in &mut case.history.operations {
         shift(&mut operation.invoked);
-        operation.completed.iter_mut().for_each(shift);
+        if let Some(time) = &mut operation.completed {
+            shift(time);
+        }
     }
     let records = case.recording.iter_mut().flat_map(|recording| &mut recording.records);
-    records.flat_map(|record| &mut record.time).for_each(shift);
-    case.phases.iter_mut().flat_map(|phase| [&mut phase.from, &mut phase.to]).for_each(shift);
+    for time in records.flat_map(|record| &mut record.time) {
+        shift(time);
+    }
+    for time in case.phases.iter_mut().flat_map(|phase| [&mut phase.from, &mut phase.to]) {
+        shift(time);
+    }
     Cow::Owned(case)
 }
 

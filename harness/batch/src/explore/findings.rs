@@ -126,7 +126,9 @@ impl Findings {
 
     pub(super) fn add_diagnosed(&mut self, diagnosis: Diagnosis, sites: &mut Sites) {
         let group = self.groups.entry(diagnosis.failure.symptom.clone()).or_default();
-        diagnosis.culprit.iter().for_each(|culprit| sites.record_failure(culprit));
+        if let Some(culprit) = &diagnosis.culprit {
+            sites.record_failure(culprit);
+        }
 
         // A failure that could not be reproduced joins any other finding with its symptom.
         let mut new = Finding::new(diagnosis);

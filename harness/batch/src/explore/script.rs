@@ -97,9 +97,13 @@ impl Script {
         plan.phases = phases;
         plan.record_events = true;
         plan.operations.retain(|operation| operation.at_ms < phases.load_ms());
-        writer.faults.into_iter().for_each(|draft| draft.add_to(&mut plan));
+        for draft in writer.faults {
+            draft.add_to(&mut plan);
+        }
         if plan.workload.command().is_some() {
-            plan.waits.iter_mut().for_each(|wait| wait.within_ms = DRIVER_PROGRESS_MS);
+            for wait in &mut plan.waits {
+                wait.within_ms = DRIVER_PROGRESS_MS;
+            }
         }
         Script { plan, scenes }
     }

@@ -258,7 +258,9 @@ impl Search {
     fn table(&self, findings: &[Finding]) -> SiteTable {
         let mut sites = self.state.sites.clone();
         let undiagnosed = findings.iter().map(|finding| &finding.diagnosis).filter(|it| it.culprit.is_none());
-        undiagnosed.filter_map(|it| it.failure.suspects.first()).for_each(|suspect| sites.record_failure(suspect));
+        for suspect in undiagnosed.filter_map(|it| it.failure.suspects.first()) {
+            sites.record_failure(suspect);
+        }
 
         let chooser = self.chooser();
         let actions = self.allowed.actions();

@@ -134,7 +134,9 @@ fn restart() -> Played {
 /// Returns a search that has seen n1 restart at 5 s.
 fn surveyed(store: &Path, shard: Option<Shard>) -> Search {
     let mut sightings = Sightings::default();
-    (0..600).for_each(|step| sightings.add(NodeId(1), &write(&format!("wal-{step}")), step * 10));
+    for step in 0..600 {
+        sightings.add(NodeId(1), &write(&format!("wal-{step}")), step * 10);
+    }
     for (node, path, at_ms) in [(1, "index", 2_000), (1, "index", 5_050), (1, "epoch", 5_100), (2, "transfer", 5_200)] {
         sightings.add(NodeId(node), &write(path), at_ms);
     }

@@ -22,7 +22,9 @@ pub fn merge(search_paths: &[PathBuf], shards: Option<u64>) -> (BatchTally, Matr
     let found = collect(search_paths, &mut batch.problems);
     join(&found, shards, &mut batch);
     let mut matrix = Matrix::default();
-    found.iter().for_each(|(_, results)| matrix.add(results.matrix.clone()));
+    for (_, results) in &found {
+        matrix.add(results.matrix.clone());
+    }
     matrix.copy_outcomes(&batch);
     (batch, matrix, found.len())
 }

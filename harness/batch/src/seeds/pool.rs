@@ -92,7 +92,9 @@ impl Pool {
             (job, Event::Done(began.elapsed(), attempts))
         });
 
-        batch.series.iter_mut().for_each(|series| series.finish(executor.is_interrupted()));
+        for series in batch.series.iter_mut() {
+            series.finish(executor.is_interrupted());
+        }
         batch.first_error.map_or(Ok(()), Err)
     }
 
@@ -193,7 +195,9 @@ impl Schedule {
                 (true, _) => &mut [],
                 (false, _) => &mut all[index..=index],
             };
-            checked_series.iter_mut().for_each(|series| series.stop_if_expired(self.began, self.round));
+            for series in checked_series.iter_mut() {
+                series.stop_if_expired(self.began, self.round);
+            }
             if let Some(seed) = all[index].seed_of_round(self.round) {
                 return Some(Job { series: index, seed, plan: None });
             }

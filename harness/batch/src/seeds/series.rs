@@ -180,7 +180,9 @@ impl Series {
             JobResult::Crashed(reason) => self.recorder.add_crash(seed, reason),
             JobResult::Reported(report, operations) => {
                 self.recorder.record(report);
-                self.configuration.iter_mut().for_each(|row| row.record_run(report, operations));
+                if let Some(row) = &mut self.configuration {
+                    row.record_run(report, operations);
+                }
             }
         }
     }

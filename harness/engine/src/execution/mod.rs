@@ -111,7 +111,9 @@ pub fn run<'a>(plan: &'a Plan, environment: &'a dyn Environment) -> LocalBoxFutu
             Err(stop @ Stop::Harness(_)) => outcome.problem(ProblemKind::Harness, stop.to_string()),
             Err(stop) => outcome.problem(ProblemKind::Cluster, stop.to_string()),
         }
-        preloader.into_iter().for_each(Preloader::finish);
+        if let Some(preloader) = preloader {
+            preloader.finish();
+        }
         outcome
     })
 }
@@ -185,7 +187,9 @@ async fn fill<'a>(
         }
         Some(Err(error)) => {
             outcome.notes.push(format!("the run has no preload, because {error}"));
-            preloader.take().into_iter().for_each(Preloader::finish);
+            if let Some(preloader) = preloader.take() {
+                preloader.finish();
+            }
         }
     }
     Ok(())

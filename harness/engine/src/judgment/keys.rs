@@ -102,11 +102,19 @@ fn split(case: &Case) -> SortedMap<String, Case> {
         add(&operation.key, &|part| part.history.operations.push(operation.clone()));
     }
     for entry in case.final_state.iter().flat_map(|state| &state.entries) {
-        add(&entry.key, &|part| part.final_state.iter_mut().for_each(|state| state.entries.push(entry.clone())));
+        add(&entry.key, &|part| {
+            if let Some(state) = &mut part.final_state {
+                state.entries.push(entry.clone());
+            }
+        });
     }
     for record in case.recording.iter().flat_map(|recording| &recording.records).filter(|it| it.f.as_ref() != "scan") {
         if let Some(key) = record.key.as_ref().and_then(Datum::as_name) {
-            add(key, &|part| part.recording.iter_mut().for_each(|it| it.records.push(record.clone())));
+            add(key, &|part| {
+                if let Some(it) = &mut part.recording {
+                    it.records.push(record.clone());
+                }
+            });
         }
     }
     parts

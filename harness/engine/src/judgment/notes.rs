@@ -161,7 +161,9 @@ pub(super) fn name_serving_nodes(case: &Case, operations: &[Span<'_>], verdict: 
     if let Some(first) = changes.first() {
         let listed = Vec::from_iter(changes.iter().map(|change| describe(change))).join("; ");
         verdict.explanation.push(format!("The last changes of {}: {listed}.", first.key));
-        changes.iter().for_each(|change| _ = involved.remove(&change.index));
+        for change in &changes {
+            _ = involved.remove(&change.index);
+        }
     }
 
     let served = operations.iter().filter(|span| involved.contains(&span.index));

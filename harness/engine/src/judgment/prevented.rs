@@ -63,7 +63,9 @@ pub(crate) fn prevented_operations(run: &Run<'_>) -> Vec<Prevented> {
         }
         started.entry(client).or_default().push(span);
     }
-    started.values_mut().for_each(|spans| spans.reverse());
+    for spans in started.values_mut() {
+        spans.reverse();
+    }
 
     let overdue = load.settings().overdue_skip_ms.saturating_add(1).saturating_mul(NS_PER_MS);
     let is_blocker = |span @ Span { time, .. }: &&Span<'_>| match time.end.saturating_sub(time.start) {

@@ -60,8 +60,10 @@ impl WrittenHistory {
             Ok(case) => Cow::Borrowed(case),
             Err(error) => return Some(Verdict::new(model).unknown(Reason::NotObserved, error.to_string())),
         };
-        if until.is_some() {
-            case.to_mut().recording.iter_mut().for_each(|it| it.records.retain(|record| record.time < until));
+        if until.is_some()
+            && let Some(it) = &mut case.to_mut().recording
+        {
+            it.records.retain(|record| record.time < until);
         }
         judge(&case, &[model], &options).ok()?.pop()
     }

@@ -54,7 +54,9 @@ pub fn timelines<'a>(observations: &[Observation], keys: &[Option<&'a str>]) -> 
                 // A node that joins was no member until this moment.
                 let earlier = outside.replace(&faults.outside).into_iter().flatten();
                 for node in earlier.chain(&faults.outside) {
-                    all.values_mut().for_each(|timeline| Period::add(timeline.entry(*node).or_default(), *time, None));
+                    for timeline in all.values_mut() {
+                        Period::add(timeline.entry(*node).or_default(), *time, None);
+                    }
                 }
             }
             Observation::Answer { time, node, added, removed, .. } => {

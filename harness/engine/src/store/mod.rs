@@ -276,9 +276,17 @@ mod tests {
     #[test]
     fn parallel_runs_with_one_process_id_do_not_collide() {
         let store = tempfile::tempdir().unwrap();
-        let create = || (0..50).for_each(|_| drop(RunDirectory::create(store.path(), "q", "t", 7).unwrap()));
+        let create = || {
+            for _ in 0..50 {
+                drop(RunDirectory::create(store.path(), "q", "t", 7).unwrap());
+            }
+        };
         #[expect(clippy::disallowed_methods, reason = "the test needs concurrent writers")]
-        std::thread::scope(|scope| (0..4).for_each(|_| drop(scope.spawn(create))));
+        std::thread::scope(|scope| {
+            for _ in 0..4 {
+                drop(scope.spawn(create));
+            }
+        });
         assert_eq!(fs::read_dir(store.path().join("q")).unwrap().count(), 200);
         assert_eq!(fs::read_dir(store.path()).unwrap().count(), 2);
     }

@@ -129,7 +129,9 @@ mod tests {
 
     fn tally(held_ms: &[u64], lost: u64) -> Tally {
         let mut tally = Tally { lost, packets: held_ms.len() as u64 + lost, ..Tally::default() };
-        held_ms.iter().for_each(|delay_ms| tally.delayed(delay_ms * 1_000_000));
+        for delay_ms in held_ms {
+            tally.delayed(delay_ms * 1_000_000);
+        }
         tally
     }
 

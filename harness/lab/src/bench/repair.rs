@@ -102,7 +102,9 @@ async fn measure_each(name: &str, keys: u32, conflict: Conflict, rounds: usize) 
     let join = bench.cost(joined, bench.await_join(joined)).await?;
 
     let (port, server) = bench.cluster.start_echo(STREAMS_DEFAULT).await?;
-    (1..=joined.0).for_each(|id| bench.cluster.kill(NodeId(id)));
+    for id in 1..=joined.0 {
+        bench.cluster.kill(NodeId(id));
+    }
     let cluster = &bench.cluster;
     let echo = EchoClient::connect(port, &server, cluster.authority_pem(), cluster.client_identity()).await?;
     let entry_bytes = (Preload::key(0).len() + VALUE_BYTES) as u64;

@@ -74,11 +74,15 @@ pub fn components_of(views: &[Option<&[NodeId]>]) -> Vec<Option<usize>> {
     let roots: Vec<Option<usize>> =
         (0..views.len()).map(|node| views[node].is_some().then(|| root(&mut parent, node))).collect();
     let mut sizes = vec![0; views.len()];
-    roots.iter().flatten().for_each(|root| sizes[*root] += 1);
+    for root in roots.iter().flatten() {
+        sizes[*root] += 1;
+    }
     let mut order: Vec<usize> = (0..views.len()).filter(|root| sizes[*root] > 0).collect();
     order.sort_by_key(|root| (std::cmp::Reverse(sizes[*root]), *root));
     let mut rank = vec![0; views.len()];
-    order.iter().enumerate().for_each(|(number, root)| rank[*root] = number);
+    for (number, root) in order.iter().enumerate() {
+        rank[*root] = number;
+    }
     roots.into_iter().map(|root| root.map(|root| rank[root])).collect()
 }
 
@@ -87,7 +91,9 @@ pub fn shape(world: &World) -> Shape {
     let views = active_views(world);
     let numbers = components(world);
     let mut components = vec![0; numbers.iter().flatten().max().map_or(0, |last| last + 1)];
-    numbers.iter().flatten().for_each(|number| components[*number] += 1);
+    for number in numbers.iter().flatten() {
+        components[*number] += 1;
+    }
 
     let running: Vec<usize> = (0..views.len()).filter(|node| views[*node].is_some()).collect();
     let view = |node: usize| views[node].unwrap_or(&[]);

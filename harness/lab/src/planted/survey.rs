@@ -129,7 +129,9 @@ fn summary(done: Vec<TaskResult>, seconds: f64) -> Summary {
     let position = |line: &BugResult| CASES.iter().position(|case| case.bug.name() == line.bug);
     bugs.order_by_key(position);
     let mut without: Vec<Control> = without.into_values().collect();
-    without.iter_mut().for_each(|runs| runs.not_as_expected.sort_unstable());
+    for runs in &mut without {
+        runs.not_as_expected.sort_unstable();
+    }
     let all_found = bugs.iter().all(|line| line.seeds.is_some());
     let good = all_found && without.iter().all(|runs| runs.not_as_expected.is_empty());
     Summary { exit_code: u8::from(!good), bugs, without, seconds }

@@ -175,7 +175,9 @@ pub fn measure_scenario(
                 .iter()
                 .map(|problem| Problem { message: with_context(&problem.message), ..problem.clone() }),
         );
-        models.iter_mut().for_each(|model| model.add(trial, plan, report));
+        for model in &mut models {
+            model.add(trial, plan, report);
+        }
     }
     Ok(Measurement { models, problems })
 }

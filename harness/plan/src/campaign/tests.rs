@@ -192,7 +192,9 @@ fn a_fault_phase_without_faults_is_an_error() {
 fn each_workload_parses_its_own_operation_mix() {
     let workload = |name: &str, edits: &[(&str, &str)]| {
         let mut text = BASE.replace("  register:", &format!("  {name}:")).replace("  monotonic-reads: violated\n", "");
-        edits.iter().for_each(|(from, to)| text = text.replace(from, to));
+        for (from, to) in edits {
+            text = text.replace(from, to);
+        }
         parse("my.yaml", &text).unwrap_or_else(|mistakes| panic!("{mistakes}")).workload
     };
     let mix = "{read: 5, write: 5}";

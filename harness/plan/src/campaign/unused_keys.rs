@@ -75,7 +75,9 @@ pub(super) fn audit(root: &Node, campaign: &Campaign, reader: &mut Reader) -> Ve
         audit.check_fault_keys(subject);
         audit.check_maelstrom_subject(subject);
     }
-    audit.errors.into_iter().for_each(|error| reader.note(error));
+    for error in audit.errors {
+        reader.note(error);
+    }
     audit.warnings
 }
 

@@ -131,7 +131,9 @@ fn check_keys(node: &Node, name: &str, keys: &[KeySpec], reader: &mut Reader) {
                 check_keys(value, key.name, nested, reader)
             }
             Shape::Dictionary(_, &Shape::Map(nested)) => {
-                entries.iter().for_each(|(key, entry)| check_keys(entry, &key.name, nested, reader));
+                for (key, entry) in entries {
+                    check_keys(entry, &key.name, nested, reader);
+                }
             }
             _ => {}
         }

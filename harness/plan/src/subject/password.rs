@@ -134,7 +134,9 @@ impl Password {
 
     /// Undoes [`Password::conceal_in_patterns`].
     pub(crate) fn fill_in_patterns<'a>(&self, patterns: impl IntoIterator<Item = &'a mut String>) {
-        patterns.into_iter().for_each(|pattern| *pattern = pattern.replace(PATTERN_PLACEHOLDER, &self.0));
+        for pattern in patterns {
+            *pattern = pattern.replace(PATTERN_PLACEHOLDER, &self.0);
+        }
     }
 
     fn mark_in_use(&self) {
@@ -262,7 +264,9 @@ impl Subject {
     /// Rewrites every text that may contain the password.
     fn edit_texts(&mut self, edit: impl Fn(&str) -> String) {
         self.about = edit(&self.about);
-        self.parameters.values_mut().for_each(|value| *value = edit(value));
+        for value in self.parameters.values_mut() {
+            *value = edit(value);
+        }
         let Texts { commands, settings } = self.texts();
         // The name of a program is no secret, even if it equals a password such as `postgres`.
         let arguments = commands.into_iter().flat_map(|(_, command)| command.iter_mut().skip(1));

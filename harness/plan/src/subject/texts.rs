@@ -99,7 +99,9 @@ impl Role {
     pub(super) fn replace_placeholders(&mut self, value: impl Fn(&str) -> Option<String>) {
         let mut texts = Texts::default();
         texts.add_role(self);
-        texts.all().for_each(|(_, text)| *text = replace_in(text, &value));
+        for (_, text) in texts.all() {
+            *text = replace_in(text, &value);
+        }
     }
 }
 
@@ -133,7 +135,9 @@ impl Subject {
             texts.add_commands("client", [command]);
         }
 
-        self.roles.iter_mut().for_each(|(_, role)| texts.add_role(role));
+        for (_, role) in self.roles.iter_mut() {
+            texts.add_role(role);
+        }
         texts
     }
 

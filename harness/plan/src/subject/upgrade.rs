@@ -51,7 +51,9 @@ impl Subject {
         let mut subject = self.clone();
         if let Some(start) = upgrade.start {
             // A node with an empty disk must not return to the old program.
-            subject.rejoin.iter_mut().for_each(|rejoin| rejoin.start.clone_from(&start));
+            if let Some(rejoin) = &mut subject.rejoin {
+                rejoin.start.clone_from(&start);
+            }
             subject.start = start;
             subject.first_start = None;
         }

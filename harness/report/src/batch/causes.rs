@@ -35,7 +35,9 @@ impl Causes {
     }
 
     pub(super) fn add(&mut self, other: Causes) {
-        other.lowest_seeds.into_iter().for_each(|(cause, seed)| self.insert(cause, seed));
+        for (cause, seed) in other.lowest_seeds {
+            self.insert(cause, seed);
+        }
     }
 
     fn insert(&mut self, cause: Cause, seed: u64) {

@@ -170,7 +170,9 @@ mod tests {
         let mut tally = CampaignTally::new(evil, evil);
         tally.add_crash(4, evil, evil);
         let findings = tally.problems.values_mut().flat_map(|check| check.findings.values_mut());
-        findings.for_each(|finding| finding.example.directory = "javascript:a#b".to_owned());
+        for finding in findings {
+            finding.example.directory = "javascript:a#b".to_owned();
+        }
         let problems = [(evil.to_owned(), evil.to_owned())].into();
         let batch = BatchTally { campaigns: vec![tally], problems, notes: vec![evil.to_owned()] };
         let page = html(&batch, &|directory| Some(directory.to_owned()));

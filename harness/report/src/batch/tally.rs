@@ -438,7 +438,9 @@ impl BatchTally {
     /// Returns the sum of the accounts of all campaigns.
     pub(super) fn coverage(&self) -> CoverageTally {
         let mut sum = CoverageTally::default();
-        self.campaigns.iter().for_each(|tally| sum.add(&tally.coverage));
+        for tally in &self.campaigns {
+            sum.add(&tally.coverage);
+        }
         sum
     }
 

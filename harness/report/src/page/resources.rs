@@ -47,7 +47,9 @@ pub(super) fn charts(samples: &[ResourceSample], end: u64) -> Vec<Chart> {
             let mut values = vec![None; times.len()];
             for point in points {
                 let slot = values.get_mut(times.partition_point(|time| *time < point.time));
-                slot.into_iter().for_each(|slot| *slot = Some(point.value.div_ceil(divisor)).max(*slot));
+                if let Some(slot) = slot {
+                    *slot = Some(point.value.div_ceil(divisor)).max(*slot);
+                }
             }
             (node.to_owned(), values)
         };

@@ -64,7 +64,9 @@ impl Series {
             Histogram::<u64>::new_with_bounds(1, 600_000_000, 2).expect("the histogram bounds are valid");
         for step_latencies in latencies.chunk_by(|one, next| one.0 == next.0) {
             histogram.clear();
-            step_latencies.iter().for_each(|(_, latency)| histogram.saturating_record(*latency));
+            for (_, latency) in step_latencies {
+                histogram.saturating_record(*latency);
+            }
             let at = step_latencies[0].0;
             let quantile = |share| Some(histogram.value_at_quantile(share));
             series.p50[at] = quantile(0.5);

@@ -253,7 +253,9 @@ fn explains(operations: &[PageOperation], explanation: &[String], sentences: &[&
     report.outcome = Outcome::Violation;
     report.verdicts = vec![verdict];
     let text = text_of(&render_page(&page(&report, operations)));
-    sentences.iter().for_each(|why| assert!(text.contains(why), "`{why}` is missing:\n{text}"));
+    for why in sentences {
+        assert!(text.contains(why), "`{why}` is missing:\n{text}");
+    }
 }
 
 #[test]

@@ -57,7 +57,9 @@ impl Layout {
         remarks.extend((has_violation && report.overloaded).then(|| "note: the machine was overloaded".to_owned()));
         remarks.extend(report.interrupted.then(|| super::INTERRUPTED_NOTE.to_owned()));
         text.line("");
-        remarks.iter().for_each(|remark| text.line(remark));
+        for remark in &remarks {
+            text.line(remark);
+        }
         text.line(&format!("details: hearsay show {}", shell_word(report.directory.as_ref())));
         text.end_with_commands(report)
     }
@@ -204,8 +206,12 @@ impl ReportWriter {
             let middle = EXPLANATION_LINES_MAX / 2..lines.len() - EXPLANATION_LINES_MAX / 2;
             lines.splice(middle.clone(), [format!("({} more lines are in the details.)", middle.len())]);
         }
-        lines.iter().for_each(|line| self.item(line));
-        report.pending.iter().take(FURTHER_MAX).for_each(|sentence| self.item(&format!("pending: {sentence}")));
+        for line in &lines {
+            self.item(line);
+        }
+        for sentence in report.pending.iter().take(FURTHER_MAX) {
+            self.item(&format!("pending: {sentence}"));
+        }
 
         let mut stated = vec![&verdict.explanation];
         for JudgedVerdict { verdict, .. } in further.iter().filter(|it| it.outcome != Outcome::AsExpected) {

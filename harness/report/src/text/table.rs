@@ -34,7 +34,9 @@ impl Table {
 
     /// Aligns all columns except the first to the right.
     pub(super) fn align_numbers(&mut self) {
-        self.cells.column_iter_mut().skip(1).for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+        for column in self.cells.column_iter_mut().skip(1) {
+            column.set_cell_alignment(CellAlignment::Right);
+        }
     }
 
     /// Renders the table with an indent of two columns.

@@ -90,9 +90,13 @@ pub(super) fn samples(run: &RunDirectory, zones: &ZonesByNode<'_>) -> Result<(Ve
 
     let nodes = rounds.first().map_or(0, BTreeMap::len);
     if !zones.is_empty() {
-        samples.iter_mut().for_each(|sample| sample.sent = group_by_zone(&sample.sent, zones));
+        for sample in &mut samples {
+            sample.sent = group_by_zone(&sample.sent, zones);
+        }
     } else if nodes > UNGROUPED_NODES_MAX {
-        samples.iter_mut().for_each(|sample| sample.sent = group_senders(&sample.sent, nodes.div_ceil(100) * 10));
+        for sample in &mut samples {
+            sample.sent = group_senders(&sample.sent, nodes.div_ceil(100) * 10);
+        }
     }
     if nodes <= UNGROUPED_NODES_MAX {
         return Ok((samples, None));
@@ -128,7 +132,9 @@ fn group_senders(sent: &BTreeMap<String, u64>, size: usize) -> BTreeMap<String, 
 /// Counts the keys whose replicas differ at the end. A deleted key may be absent from any replica.
 fn differing_at_end(state: &FinalState) -> u64 {
     let mut replicas: SortedMap<&str, Vec<&FinalEntry>> = SortedMap::new();
-    state.entries.iter().for_each(|entry| replicas.entry(&entry.key).or_default().push(entry));
+    for entry in &state.entries {
+        replicas.entry(&entry.key).or_default().push(entry);
+    }
     let differ = |replicas: &&Vec<&FinalEntry>| {
         let is_deleted = replicas.iter().all(|replica| replica.value.is_none());
         let of = |replica: &FinalEntry| (replica.value, replica.stamp, replica.content.clone());
@@ -185,7 +191,9 @@ fn differing<'l>(lines: impl Iterator<Item = &'l NodeStatus>) -> Option<u64> {
     for line in lines {
         let balance: Vec<u8> = line.balance().collect();
         sums.resize(sums.len().max(balance.len()), 0);
-        sums.iter_mut().zip(balance).for_each(|(sum, byte)| *sum = sum.wrapping_add(byte));
+        for (sum, byte) in sums.iter_mut().zip(balance) {
+            *sum = sum.wrapping_add(byte);
+        }
     }
     let groups = sums.len() as f64;
     let equal = sums.iter().filter(|sum| **sum == 0).count() as f64;

@@ -107,7 +107,9 @@ impl DiskFilesystem {
                 find(entry).inspect(|&ino| self.names.set_name(ino, entry));
             }
         }
-        watched.into_iter().for_each(|(interceptor, described)| described.after(interceptor));
+        if let Some((interceptor, described)) = watched {
+            described.after(interceptor);
+        }
         Ok(result)
     }
 
@@ -199,7 +201,9 @@ impl DiskFilesystem {
         if !has_started && result == Err(super::KILLED) && matches!(scope, SyncScope::Write { .. }) {
             self.complete_write(scope);
         }
-        reply.into_iter().for_each(|reply| reply_empty(reply, result));
+        if let Some(reply) = reply {
+            reply_empty(reply, result);
+        }
     }
 }
 

@@ -89,7 +89,9 @@ impl Journal {
     /// Appends a record, whose position must follow [`Journal::last`].
     pub(super) fn push(&mut self, record: Record) {
         self.last = record.position;
-        record.link_targets().for_each(|ino| *self.link_targets.entry(ino).or_default() += 1);
+        for ino in record.link_targets() {
+            *self.link_targets.entry(ino).or_default() += 1;
+        }
         self.records.push_back(record);
     }
 

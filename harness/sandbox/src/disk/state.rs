@@ -178,7 +178,9 @@ impl Shared {
         let held_for = if let Mode::Holding { since } = state.mode { since.elapsed() } else { Duration::ZERO };
         let cut = Cut { syncs_held: state.waiting.len() as u64, held_for };
         state.mode = Mode::Off;
-        state.waiting.drain(..).for_each(|sync| (sync.reply)(Err(Errno::EIO)));
+        for sync in state.waiting.drain(..) {
+            (sync.reply)(Err(Errno::EIO));
+        }
         self.changed.notify_all();
         cut
     }

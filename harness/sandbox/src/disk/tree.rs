@@ -210,7 +210,9 @@ impl Tree {
             Change::Reserve(bytes) => self.file_mut(ino)?.reserve(bytes),
             Change::Data { pages, length } => {
                 let file = self.file_mut(ino)?;
-                pages.iter().for_each(|(page, content)| file.set_page(*page, content.clone()));
+                for (page, content) in pages {
+                    file.set_page(*page, content.clone());
+                }
                 file.extend_to(*length);
             }
         }

@@ -271,7 +271,11 @@ type Expression<'a> = &'a dyn Fn(&mut Writer<'_>);
 fn define_rule(writer: &mut Writer<'_>, chain: &str, expressions: &[Expression<'_>]) {
     writer.text(1, TABLE);
     writer.text(2, chain);
-    writer.nested(4, |writer| expressions.iter().for_each(|expression| writer.nested(1, expression)));
+    writer.nested(4, |writer| {
+        for expression in expressions {
+            writer.nested(1, expression);
+        }
+    });
 }
 
 /// Writes `ip saddr . ip daddr` as one load, because the addresses are adjacent in the header.

@@ -205,7 +205,9 @@ impl BadLinks {
         let accepted = accepted.map_err(|error| LinkError::Probe(format!("the servers' connections: {error}")))?;
 
         self.emulator.with_disruptor(&evidence.fault, |disruptor| {
-            accepted.into_iter().flatten().for_each(|ends| disruptor.adopt(ends));
+            for ends in accepted.into_iter().flatten() {
+                disruptor.adopt(ends);
+            }
         });
         self.emulator.drained_within(DRAINED_WITHIN);
         evidence.took(began.elapsed());

@@ -132,7 +132,9 @@ impl Routes {
     ) -> Result<(), NetlinkError> {
         pairs.chunks(BATCH_MAX).try_for_each(|pairs| {
             let mut batch = Batch::default();
-            pairs.iter().for_each(|&(from, to)| push(&mut batch, change(self.route(from, to)), flags));
+            for &(from, to) in pairs {
+                push(&mut batch, change(self.route(from, to)), flags);
+            }
             self.execute(batch)
         })
     }

@@ -48,7 +48,9 @@ pub(crate) struct PendingWrite(Option<ReplyWrite>, u32);
 
 impl Drop for PendingWrite {
     fn drop(&mut self) {
-        self.0.take().into_iter().for_each(|reply| reply.written(self.1));
+        if let Some(reply) = self.0.take() {
+            reply.written(self.1);
+        }
     }
 }
 

@@ -59,7 +59,9 @@ impl MachineTools<'_> {
         note_canceled_restarts(evidence, &up, &ended);
         let mut took_effect = down.is_empty() && !nodes.is_empty();
         for (node, Ended { pid, status, took }) in ended {
-            self.tools.links.iter().for_each(|links| links.on_resume(node));
+            if let Ok(links) = &self.tools.links {
+                links.on_resume(node);
+            }
             evidence.number(format!("{node}_reaped_us"), micros(took));
             evidence
                 .say(format!("{node} (process {pid}) exited with {status} and was reaped after {} us.", micros(took)));
@@ -96,7 +98,9 @@ impl MachineTools<'_> {
                 let left: Vec<NodeId> = up.iter().copied().filter(|&node| self.nodes.pid(node).is_some()).collect();
                 self.nodes.kill(&left).map_err(harness_error)?;
                 if !is_own_node {
-                    left.iter().for_each(|&node| self.nodes.record_kill_at_stop(node, within));
+                    for &node in &left {
+                        self.nodes.record_kill_at_stop(node, within);
+                    }
                 }
                 let within = within.as_secs_f64();
                 evidence.say(format!("{node} had not exited {within:.0} s after the shutdown request and was killed."));

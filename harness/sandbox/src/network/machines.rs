@@ -50,7 +50,9 @@ impl Network {
         }
         self.boot(node)?;
         let mut batch = Batch::default();
-        silencing_rules(node).into_iter().for_each(|rule| push(&mut batch, Change::DelRule(rule), 0));
+        for rule in silencing_rules(node) {
+            push(&mut batch, Change::DelRule(rule), 0);
+        }
         execute(batch)
     }
 

@@ -56,10 +56,14 @@ pub(crate) fn record_problems(nodes: &Nodes, load_began: Option<Instant>, facts:
     facts
         .incidents
         .extend(nodes.first_exposed_write().map(|(time, node)| dated(Fact::RefusedWriteExposed(node), time)));
-    facts.exits.iter().for_each(|exit| outcome.problem(ProblemKind::NodeDied, &exit.message));
+    for exit in &facts.exits {
+        outcome.problem(ProblemKind::NodeDied, &exit.message);
+    }
     outcome.problems.extend(facts.incidents.iter().map(|incident| incident.problem.clone()));
     outcome.notes.extend(nodes.restart_notes());
-    nodes.doubtful_exits().into_iter().for_each(|message| outcome.problem(ProblemKind::HealNotProven, message));
+    for message in nodes.doubtful_exits() {
+        outcome.problem(ProblemKind::HealNotProven, message);
+    }
 
     // A sidecar that fails after every restart is reported once per node.
     let mut reported = SortedSet::new();

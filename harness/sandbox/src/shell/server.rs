@@ -121,11 +121,15 @@ async fn report_exits(nodes: &Nodes, mut deaths: Receiver<NodeDied>, warn: impl 
             () = tokio::time::sleep(SIDECAR_INTERVAL) => {}
         }
         let failures = nodes.sidecar_failures();
-        failures.iter().filter(|failure| !reported.contains(*failure)).for_each(|failure| warn(&failure.to_string()));
+        for failure in failures.iter().filter(|failure| !reported.contains(*failure)) {
+            warn(&failure.to_string());
+        }
         reported = failures;
 
         let notes = nodes.restart_notes();
-        notes.iter().filter(|note| !reported_restarts.contains(*note)).for_each(|note| warn(note));
+        for note in notes.iter().filter(|note| !reported_restarts.contains(*note)) {
+            warn(note);
+        }
         reported_restarts = notes;
     }
 }

@@ -523,9 +523,9 @@ impl Trace {
     pub(crate) fn synced(&mut self, time: u64, node: NodeId, durable: Ticket) {
         let synced_batches: Vec<_> = self.unsynced.range((node, 0)..=(node, durable)).copied().collect();
         if !synced_batches.is_empty() {
-            synced_batches.iter().for_each(|batch| {
+            for batch in &synced_batches {
                 self.unsynced.remove(batch);
-            });
+            }
             self.note(time, What::Synced(node, durable));
         }
     }

@@ -103,7 +103,9 @@ mod tests {
         let mut ones = [0_u32; 64];
         for draw in 0..20_000_u64 {
             let bits = noise.at(draw / 4 * 1_000).next_u64();
-            ones.iter_mut().enumerate().for_each(|(bit, count)| *count += (bits >> bit & 1) as u32);
+            for (bit, count) in ones.iter_mut().enumerate() {
+                *count += (bits >> bit & 1) as u32;
+            }
         }
         assert!(ones.iter().all(|count| (9_600..10_400).contains(count)), "{ones:?}");
     }

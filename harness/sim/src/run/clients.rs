@@ -119,7 +119,9 @@ impl Clients {
             let mut process = ClientProcess::new(u64::from(slot), slot_count, settings, VecDeque::new());
             if keys.is_none() {
                 process.schedule().set_failover(self.failover.as_ref());
-                self.pace.iter().for_each(|pace| process.schedule().follow(pace, client));
+                if let Some(pace) = &self.pace {
+                    process.schedule().follow(pace, client);
+                }
             }
             let session =
                 Session { client, index, process, connections: BTreeMap::new(), call: None, unanswered: keys.take() };

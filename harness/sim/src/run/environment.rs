@@ -122,7 +122,11 @@ impl State {
                     Wake::Client(slot) => clients.act(world, recording, slot),
                     Wake::ConnectTimeout(slot, call) => clients.connect_timeout(world, recording, slot, call),
                     Wake::CallTimeout(slot, call) => clients.call_timeout(world, recording, slot, call),
-                    Wake::Timer(number) => self.timers.remove(&number).into_iter().for_each(Waker::wake),
+                    Wake::Timer(number) => {
+                        if let Some(waker) = self.timers.remove(&number) {
+                            waker.wake();
+                        }
+                    }
                 }
                 true
             }
@@ -143,7 +147,9 @@ impl State {
     /// Wakes every future whose condition holds.
     fn check_conditions(&mut self) {
         while let Some((&wait, _)) = self.conditions.iter().find(|(_, (condition, _))| self.holds(*condition)) {
-            self.conditions.remove(&wait).into_iter().for_each(|(_, waker)| waker.wake());
+            if let Some((_, waker)) = self.conditions.remove(&wait) {
+                waker.wake();
+            }
         }
     }
 
@@ -161,7 +167,9 @@ impl State {
             ClientEvent::Lost { reason, .. } => Err(reason.to_owned()),
         };
         probe.answer = Some(answer);
-        probe.waker.take().into_iter().for_each(Waker::wake);
+        if let Some(waker) = probe.waker.take() {
+            waker.wake();
+        }
     }
 }
 
@@ -448,7 +456,9 @@ impl hearsay_engine::Workload for Simulation<'_> {
             let State { world, clients, recording, .. } = &mut *self.state.borrow_mut();
             inspect(world.inspector.as_ref(), |inspector| {
                 for (id, node) in (1..).map(NodeId).zip(&world.nodes) {
-                    node.replica.iter().for_each(|replica| inspector.settled(id, replica));
+                    if let Some(replica) = &node.replica {
+                        inspector.settled(id, replica);
+                    }
                 }
             });
 

@@ -247,7 +247,11 @@ impl Primitives for Simulation<'_> {
     }
 
     async fn send_probes(&self, pairs: &[Pair]) -> HarnessResult<()> {
-        self.world(|world| pairs.iter().for_each(|pair| world.wire.probe(*pair)));
+        self.world(|world| {
+            for pair in pairs {
+                world.wire.probe(*pair);
+            }
+        });
         Ok(())
     }
 
@@ -264,7 +268,11 @@ impl Primitives for Simulation<'_> {
     }
 
     fn update_names(&self, nodes: &[NodeId]) {
-        self.world(|world| nodes.iter().for_each(|&node| world.addresses().publish(node)));
+        self.world(|world| {
+            for &node in nodes {
+                world.addresses().publish(node);
+            }
+        });
     }
 
     async fn set_lookups(
@@ -435,7 +443,11 @@ impl Primitives for Simulation<'_> {
 
     /// Removes the skew from the wall clocks of `nodes`.
     async fn set_clocks_right(&self, _evidence: &mut Evidence, nodes: &[NodeId]) -> HarnessResult<bool> {
-        self.world(|world| nodes.iter().for_each(|&node| world.nodes[node_index(node)].clock = world.settings.clock));
+        self.world(|world| {
+            for &node in nodes {
+                world.nodes[node_index(node)].clock = world.settings.clock;
+            }
+        });
         Ok(true)
     }
 }

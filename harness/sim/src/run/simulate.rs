@@ -237,7 +237,9 @@ fn format_logs(lines: &[LogLine], omitted: u64) -> BTreeMap<NodeId, String> {
     }
     if omitted > 0 {
         let note = format!("log truncated: {omitted} later lines were omitted across all nodes\n");
-        logs.values_mut().for_each(|log| log.push_str(&note));
+        for log in logs.values_mut() {
+            log.push_str(&note);
+        }
     }
     logs
 }

@@ -90,7 +90,9 @@ fn replicas_and_final_reads_have_the_newest_version_under_any_skew() {
         case.faults[0].from = 0;
         case.faults[0].to = case.phases.last().unwrap().to;
         let (entries, old) = copies(case);
-        entries.into_iter().for_each(|entry| entry.value = Some(old));
+        for entry in entries {
+            entry.value = Some(old);
+        }
     };
     let [reverted, _] = verdicts(&plan, revert);
     assert!(reverted.explanation.concat().contains("is older: its version"), "{reverted:?}");
@@ -106,7 +108,9 @@ fn replicas_and_final_reads_have_the_newest_version_under_any_skew() {
 fn replicas_hold_only_the_tombstones_of_successful_deletes() {
     let restamp = |case: &mut Case| {
         let entries = case.final_state.iter_mut().flat_map(|state| &mut state.entries);
-        entries.filter(|entry| entry.value.is_none()).for_each(|entry| entry.stamp += 1);
+        for entry in entries.filter(|entry| entry.value.is_none()) {
+            entry.stamp += 1;
+        }
     };
     assert_eq!(results(&plan("nodes: 3", "cold_keys: 20", PARTITION), restamp)[0], "failed-write-kept");
 }

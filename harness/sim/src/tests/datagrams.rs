@@ -87,7 +87,9 @@ fn a_partition_drops_datagrams_permanently() {
     let mut world = quiet();
     world.wire.block([pair(1, 2)].into());
     let before = datagrams_received(&world);
-    (0..10).for_each(|number| heartbeat(&mut world, number));
+    for number in 0..10 {
+        heartbeat(&mut world, number);
+    }
     assert!(world.wire.dropped()[&pair(1, 2)] >= 10);
     pass(&mut world, SECOND);
     world.wire.block([].into());

@@ -60,7 +60,9 @@ fn lanes_keep_their_order_and_control_transmits_first() {
     send(&mut world, Lane::Control, NUMBERS..NUMBERS + 50, 100);
     let received = received(&mut world, 300 * MILLISECOND);
     let mut by_lane: BTreeMap<Lane, Vec<u64>> = BTreeMap::new();
-    received.iter().for_each(|(lane, number)| by_lane.entry(*lane).or_default().push(*number));
+    for (lane, number) in &received {
+        by_lane.entry(*lane).or_default().push(*number);
+    }
     for (lane, count) in [(Lane::Control, 50), (Lane::Data, 50), (Lane::Bulk, 300)] {
         assert_eq!(by_lane[&lane], (0..count).collect::<Vec<_>>(), "{lane:?}");
     }

@@ -262,7 +262,9 @@ impl World {
         let former = match node.peers.offered(offer) {
             Verdict::Link { former } => former,
             Verdict::Duplicate { probe } => {
-                self.addresses.iter_mut().for_each(|addresses| addresses.on_connected(own, dialler));
+                if let Some(addresses) = &mut self.addresses {
+                    addresses.on_connected(own, dialler);
+                }
                 node.counters.duplicates += 1;
                 if let Some((link, side)) = probe {
                     self.send_frame(link, side, Lane::Control, Frame::Probe, PROBE_BYTES);
@@ -290,7 +292,9 @@ impl World {
 
     /// Reports a new link to a replica.
     fn report_link(&mut self, own: NodeId, peer: NodeId, incarnation: u64) {
-        self.addresses.iter_mut().for_each(|addresses| addresses.on_connected(own, peer));
+        if let Some(addresses) = &mut self.addresses {
+            addresses.on_connected(own, peer);
+        }
         if let Some(replica) = &mut self.nodes[node_index(own)].replica {
             replica.on_hello(peer, incarnation);
         }
@@ -365,8 +369,11 @@ impl World {
         let queues = std::mem::take(&mut connection.direction(side).queues);
         let now = self.queue.now();
         let lost = queues.len() as u64;
-        self.hash
-            .trace(|trace| queues.frames().for_each(|frame| trace.dropped(now, frame, DropReason::ConnectionLost)));
+        self.hash.trace(|trace| {
+            for frame in queues.frames() {
+                trace.dropped(now, frame, DropReason::ConnectionLost);
+            }
+        });
         if let Party::Node(node) = connection.party(side) {
             self.nodes[node_index(node)].counters.dropped_lost += lost;
         }
@@ -404,12 +411,17 @@ impl World {
         } else {
             let down = node.peers.failed(Time(now), other, id);
             if down {
-                self.addresses.iter_mut().for_each(|addresses| addresses.on_failed(own, other, self.planted));
+                if let Some(addresses) = &mut self.addresses {
+                    addresses.on_failed(own, other, self.planted);
+                }
                 node.counters.dials_failed += 1;
                 let queues = node.unlinked.remove(&other).unwrap_or_default();
                 node.counters.dropped_unlinked += queues.len() as u64;
-                self.hash
-                    .trace(|trace| queues.frames().for_each(|frame| trace.dropped(now, frame, DropReason::NoLink)));
+                self.hash.trace(|trace| {
+                    for frame in queues.frames() {
+                        trace.dropped(now, frame, DropReason::NoLink);
+                    }
+                });
             }
             down
         };

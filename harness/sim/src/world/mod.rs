@@ -430,7 +430,9 @@ impl World {
     pub(crate) fn apply_output(&mut self, id: NodeId, mut output: Box<Output>) {
         let Output { durable, send, reply, hang_up, addresses, events } = &mut *output;
         for (peer, address) in addresses.drain(..) {
-            self.addresses.iter_mut().for_each(|known| known.on_announced(id, peer, &address));
+            if let Some(known) = &mut self.addresses {
+                known.on_announced(id, peer, &address);
+            }
         }
 
         for event in events.drain(..) {

@@ -237,7 +237,9 @@ impl Shrink<'_> {
         let kept = search.kept();
         let mut plan = search.best().clone();
         plan.phases.converge_within_ms = scenario.phases.converge_within_ms;
-        plan.steps.iter_mut().for_each(|step| step.within_ms = None);
+        for step in &mut plan.steps {
+            step.within_ms = None;
+        }
         let (_, ended) = search.into_plan(anomaly);
         Found { plan, ended, tried, kept, real_s: 0.0, world: "real", notes: Vec::new(), scenario: None }
     }

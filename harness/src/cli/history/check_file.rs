@@ -143,9 +143,15 @@ impl CheckResult {
     /// Attaches the linearizations of each verdict, which are given in the order of the verdicts.
     fn with_orders(mut self, orders: Vec<Vec<Linearization>>) -> CheckResult {
         match &mut self.verdicts {
-            Verdicts::Found(all) => all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order),
+            Verdicts::Found(all) => {
+                for (entry, order) in all.iter_mut().zip(orders) {
+                    entry.linearizations = order;
+                }
+            }
             Verdicts::Expected(all) => {
-                all.iter_mut().zip(orders).for_each(|(entry, order)| entry.linearizations = order)
+                for (entry, order) in all.iter_mut().zip(orders) {
+                    entry.linearizations = order;
+                }
             }
         }
         self

@@ -205,11 +205,15 @@ impl Inspection {
         let reading = self.reading.to_string();
         if !reading.is_empty() {
             line("\nreading:".to_owned());
-            reading.lines().for_each(|entry| line(format!("  {entry}")));
+            for entry in reading.lines() {
+                line(format!("  {entry}"));
+            }
         }
 
         line(format!("\nmodels:  {}", or_none(self.models.join(", "))));
-        self.notes.iter().cloned().for_each(line);
+        for note in self.notes.iter().cloned() {
+            line(note);
+        }
         text
     }
 }
@@ -259,8 +263,8 @@ fn shorten(text: &str) -> String {
 fn table(header: &[&str], rows: impl Iterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_style(comfy_table::presets::NOTHING).set_header(header).add_rows(rows);
-    table.column_iter_mut().for_each(|column| {
+    for column in table.column_iter_mut() {
         column.set_padding((0, 2));
-    });
+    }
     table.trim_fmt()
 }

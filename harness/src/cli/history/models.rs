@@ -107,7 +107,11 @@ fn options(json: &str) -> Result<Value, String> {
 /// Replaces the values in `base` that `changes` sets, at any depth.
 fn overlay(base: &mut Value, changes: &Value) {
     match changes.as_object().filter(|_| base.is_object()) {
-        Some(changes) => changes.iter().for_each(|(name, value)| overlay(&mut base[name], value)),
+        Some(changes) => {
+            for (name, value) in changes {
+                overlay(&mut base[name], value);
+            }
+        }
         None => *base = changes.clone(),
     }
 }

@@ -111,7 +111,9 @@ pub(super) fn apply(
         None => {
             for revision in revised {
                 let same_model = verdicts.iter_mut().filter(|verdict| verdict.checker == revision.checker);
-                same_model.for_each(|verdict| verdict.clone_from(&revision));
+                for verdict in same_model {
+                    verdict.clone_from(&revision);
+                }
             }
         }
     }

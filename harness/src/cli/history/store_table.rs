@@ -113,7 +113,9 @@ pub(super) fn run(args: &CheckArgs, listing: &Listing) -> ExitCode {
     } else {
         let footnotes = footnotes.iter().zip(1..).map(|(text, number)| format!("[{number}] {text}"));
         announce("\n");
-        footnotes.chain(table.notes.iter().cloned()).for_each(|line| announce_wrapped(&format!("{line}\n")));
+        for line in footnotes.chain(table.notes.iter().cloned()) {
+            announce_wrapped(&format!("{line}\n"));
+        }
         print_result(&table.summary());
     }
     ExitCode::from(table.exit_code)

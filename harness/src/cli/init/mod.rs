@@ -79,7 +79,9 @@ fn import(args: &InitArgs) -> Result<(), ExitCode> {
         files.map(|file| Template { name: &file.name, purpose: file.purpose, content: &file.content }).collect();
 
     create(directory, &templates)?;
-    import.warnings.iter().for_each(|warning| warn(warning));
+    for warning in &import.warnings {
+        warn(warning);
+    }
 
     // Compose allows more than a subject does, such as any number of replicas.
     hearsay_plan::subject::load("subject.yaml", directory).map_err(|error| {

@@ -141,11 +141,9 @@ fn choose(args: &RunArgs) -> Result<Vec<Chosen>, String> {
     let chosen = chosen.map_err(|error| error.to_string())?;
     let mut warnings = BTreeSet::new();
     for (name, campaign) in chosen.iter().filter_map(|chosen| Some((&chosen.name, chosen.campaign.as_ref()?))) {
-        campaign
-            .warnings
-            .iter()
-            .filter(|warning| warnings.insert((*warning).clone()))
-            .for_each(|warning| warn(warning));
+        for warning in campaign.warnings.iter().filter(|warning| warnings.insert((*warning).clone())) {
+            warn(warning);
+        }
         let plan = || args.plan_of(campaign, args.seed.unwrap_or_default());
         // A campaign that has its own process fails without affecting the others.
         let checked = match (is_pooled(args), args.sim) {

@@ -149,7 +149,9 @@ impl ExploreArgs {
                 self.campaign
             ));
         }
-        campaign.warnings.iter().for_each(|warning| warn(warning));
+        for warning in &campaign.warnings {
+            warn(warning);
+        }
         super::real::check_plan(&make_plan(&campaign, 0))?;
 
         let mut options = Options::from_campaign(&campaign, &self.set, self.shard, &self.store, self.time);

@@ -121,7 +121,9 @@ fn load_plan(args: &RunArgs, is_outside_sandbox: bool) -> Result<Plan, String> {
     let name = args.campaign.as_deref().expect("clap requires a campaign or a plan");
     let campaign = args.load(name).map_err(|error| error.to_string())?;
     if is_outside_sandbox && args.end_with.is_none() {
-        campaign.warnings.iter().for_each(|warning| warn(warning));
+        for warning in &campaign.warnings {
+            warn(warning);
+        }
     }
     // Warn only once across the processes of a run. Shipped campaigns are deliberately narrow.
     let is_user_campaign = hearsay_workloads::campaign(name).is_none();

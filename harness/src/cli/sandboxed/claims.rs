@@ -123,7 +123,9 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
                     measured: &section.measured,
                 });
             }
-            section.figures.iter().for_each(print_json);
+            for figure in &section.figures {
+                print_json(figure);
+            }
         }
     }
 

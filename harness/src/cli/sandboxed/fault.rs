@@ -110,7 +110,9 @@ fn print_reply(request: &Request, reply: &Reply) {
     }
     for fault in &reply.faults {
         print(&format!("{} {}: {} {}\n", fault.id, fault.state, fault.name, fault.targets));
-        fault.evidence.iter().for_each(|sentence| announce(&format!("  {sentence}\n")));
+        for sentence in &fault.evidence {
+            announce(&format!("  {sentence}\n"));
+        }
         if fault.took_effect == Some(false) && reply.failure.is_none() {
             warn(&format!("there is no evidence that {} affected the nodes, which may have been idle", fault.id));
         }

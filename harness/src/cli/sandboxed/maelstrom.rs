@@ -198,7 +198,9 @@ pub(crate) fn run(args: &MaelstromArgs, inside: Option<Sandbox>) -> ExitCode {
         unreachable!("the generated arguments are valid for `run`")
     };
     if is_outside {
-        test.warnings().iter().for_each(|warning| warn(warning));
+        for warning in &test.warnings() {
+            warn(warning);
+        }
         announce(&format!("generated campaign: {path}\n"));
     }
     let code = run::run(&run, inside);
@@ -451,7 +453,9 @@ fn print_logs(store: &Path) {
     for log in logs {
         let node = log.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         let text = fs::read(&log).unwrap_or_default();
-        String::from_utf8_lossy(&text).lines().for_each(|line| print_stderr(&format!("{node}: {line}")));
+        for line in String::from_utf8_lossy(&text).lines() {
+            print_stderr(&format!("{node}: {line}"));
+        }
     }
 }
 

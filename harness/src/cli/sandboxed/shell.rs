@@ -68,7 +68,9 @@ pub(crate) fn run(args: &ShellArgs, inside: Option<Sandbox>) -> ExitCode {
         return failed(&format!("the cluster did not start: {error}"));
     }
 
-    campaign.warnings.iter().for_each(|warning| warn(warning));
+    for warning in &campaign.warnings {
+        warn(warning);
+    }
     warn_about_unused_overrides(args, &campaign);
     if let Err(error) = prepare(&plan) {
         return report_usage_error(&error);
@@ -114,7 +116,9 @@ fn cluster_plan(campaign: &Campaign, seed: u64) -> Plan {
     plan.faults.push(PlannedFault::new("clock".to_owned(), 0, 1, fault));
     let fault = Fault::Dns { nodes: Vec::new(), failure: LookupFailure::Timeout, restart: false };
     plan.faults.push(PlannedFault::new("names".to_owned(), 0, 1, fault));
-    plan.subject.iter_mut().for_each(|subject| subject.choose_silent_power_cuts(None));
+    if let Some(subject) = &mut plan.subject {
+        subject.choose_silent_power_cuts(None);
+    }
     plan
 }
 

@@ -87,7 +87,9 @@ fn print_entries(args: &LogsArgs, run: &RunDirectory) -> Result<(), RunsError> {
     };
 
     let log = MergedLog::open(run, &filter)?;
-    log.notes().iter().for_each(|note| warn(note));
+    for note in &log.notes() {
+        warn(note);
+    }
 
     let mut out = BufWriter::new(std::io::stdout().lock());
     let width = log.source_width();

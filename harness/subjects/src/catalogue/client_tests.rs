@@ -40,7 +40,9 @@ async fn run_twice(plan: &Plan, system: Constant) -> Case {
     let load = Load::from_plan(plan);
     let history = History::new(directory.path());
     let (_, mut operations) = operations_by_client(plan).into_iter().next().unwrap();
-    operations.iter_mut().for_each(|operation| operation.at_ms = 0);
+    for operation in &mut operations {
+        operation.at_ms = 0;
+    }
     let mut client = ClientFactory::new(plan).client((0, load.slots()), load.settings(), operations, Box::new(system));
 
     for _ in 0..2 {

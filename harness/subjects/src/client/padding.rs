@@ -69,7 +69,9 @@ fn pad(value: &mut Value, bytes: usize) {
     if let Some(number) = value.as_u64() {
         *value = String::from_utf8_lossy(&encode_value_of(number, bytes).0).into();
     } else if let Value::Array(items) = value {
-        items.iter_mut().for_each(|item| pad(item, bytes));
+        for item in items.iter_mut() {
+            pad(item, bytes);
+        }
     }
 }
 

@@ -57,7 +57,9 @@ impl Process {
             // Close the channel before responding, so that the next request starts a new process.
             drop((requests, group));
             if let Err(reason) = ended {
-                waiting.into_values().for_each(|client| drop(client.send(indeterminate(reason.clone()))));
+                for client in waiting.into_values() {
+                    drop(client.send(indeterminate(reason.clone())));
+                }
             }
         });
         Ok(Process(sender))

@@ -108,7 +108,9 @@ impl Net {
     /// Delivers the messages that were held for a starting node, and stops holding messages for it.
     pub(super) fn release_held_messages(&mut self, node: NodeId, now: Instant) {
         let held = self.running.get_mut(&node).and_then(|process| process.held.take());
-        held.into_iter().flatten().for_each(|message| self.deliver(message, now));
+        for message in held.into_iter().flatten() {
+            self.deliver(message, now);
+        }
     }
 
     /// Records that a process has exited, and cancels the requests that were sent to it.

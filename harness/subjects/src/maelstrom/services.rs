@@ -224,7 +224,9 @@ mod tests {
         }
         assert_eq!(reply_types.len(), 2, "some reads see the preceding write and some do not: {reply_types:?}");
         let mut read = || call(json!({ "type": "read", "key": 39 }));
-        (0..200).for_each(|_| drop(read()));
+        for _ in 0..200 {
+            drop(read());
+        }
         assert!((0..20).all(|_| read()["value"] == 1), "the replicas converge");
     }
 }

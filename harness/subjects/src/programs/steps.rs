@@ -53,7 +53,9 @@ impl SubjectOperator {
         let is_separated = collector.as_ref().is_some_and(Collector::reads_standard_output);
         let errors = is_separated.then(|| output.for_errors(&format!("on {node}"))).transpose()?;
         let prepare = |words: &mut _, environment: &mut _| {
-            collector.iter_mut().for_each(|it| it.configure(words, environment, |name| std::env::var(name).ok()));
+            if let Some(it) = &mut collector {
+                it.configure(words, environment, |name| std::env::var(name).ok());
+            }
         };
         let load_began = Instant::now();
         let status =

@@ -128,7 +128,9 @@ impl Store {
         }
         self.damage_replicas();
         if self.is_due(FLUSH_INTERVAL) {
-            self.nodes.iter_mut().filter(|node| !node.holds_syncs).for_each(|node| node.disk.sync());
+            for node in self.nodes.iter_mut().filter(|node| !node.holds_syncs) {
+                node.disk.sync();
+            }
         }
         self.ticked_at = self.now;
     }

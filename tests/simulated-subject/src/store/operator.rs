@@ -25,7 +25,9 @@ impl Store {
         let has_all = replicas.len() == self.nodes.len();
         let writes = Vec::from_iter(replicas.iter().flat_map(|peer| self.node(*peer).disk.cells.values()).cloned());
         for write in Vec::from_iter(writes.iter().filter(|write| self.is_replica(node, write.cell.key))) {
-            replicas.iter().for_each(|replica| self.copy(*replica, write));
+            for replica in &replicas {
+                self.copy(*replica, write);
+            }
         }
         let has_majority = 2 * replicas.len() > self.nodes.len();
         if has_all || (self.case.design.outlives_node && has_majority) { Ok(()) } else { Err(Failure::Unavailable) }

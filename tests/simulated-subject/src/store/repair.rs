@@ -148,7 +148,9 @@ impl Store {
         }
         let is_missing = |write: &&Write| replicas.iter().any(|replica| self.node(*replica).disk.lacks(write));
         for write in Vec::from_iter(replicas.iter().flat_map(cells).filter(is_missing).cloned()) {
-            replicas.iter().for_each(|replica| self.merge(*replica, &write));
+            for replica in replicas {
+                self.merge(*replica, &write);
+            }
         }
     }
 
@@ -185,7 +187,9 @@ impl Store {
             self.note_effect(format!("a hint reverted a value on {node}"));
         }
         if self.has(Bug::TombstonesPurged) && self.is_due(TOMBSTONE_LIFE) {
-            self.ids().for_each(|node| self.purge_tombstones(node));
+            for node in self.ids() {
+                self.purge_tombstones(node);
+            }
         }
     }
 

@@ -131,7 +131,9 @@ fn thousands_of_operations_can_be_checked() {
         }
     }
 
-    (0..).zip(&mut records).for_each(|(index, record)| record.index = index);
+    for (index, record) in (0..).zip(&mut records) {
+        record.index = index;
+    }
     let case = Case { recording: Some(Recording { records, ..Recording::default() }), ..Case::default() };
 
     let command = format!("python3 '{}'", models().join("stack.py").display());

@@ -54,7 +54,9 @@ fn workspace() -> Option<TestDirectory> {
         let path = format!("/usr/bin/{name}");
         copy(&path, &format!("/opt/bin/boxed-{}", name.trim_start_matches("redis-")));
         let libraries = succeed(directory, &format!("ldd {path}"));
-        libraries.split_whitespace().filter(|word| word.starts_with('/')).for_each(|library| copy(library, library));
+        for library in libraries.split_whitespace().filter(|word| word.starts_with('/')) {
+            copy(library, library);
+        }
     }
     // The loader needs its cache to find a library outside the default directories.
     copy("/etc/ld.so.cache", "/etc/ld.so.cache");

@@ -210,7 +210,9 @@ fn shrinking_keeps_the_same_crash_whatever_the_report_says() {
 
     let run = RunDirectory::open(&place.latest());
     let mut report: RunReport = load_json(&run.verdict()).unwrap().unwrap();
-    report.verdicts.iter_mut().for_each(|judged| judged.verdict.explanation = vec!["Reworded.".to_owned()]);
+    for judged in &mut report.verdicts {
+        judged.verdict.explanation = vec!["Reworded.".to_owned()];
+    }
     let crash = choose("the run", &report, &Facts::load(&run, &report).unwrap(), &Default::default()).unwrap();
     assert_eq!(crash.to_string(), "a node died: KeyError at server.py:3");
 

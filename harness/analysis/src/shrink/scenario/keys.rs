@@ -51,7 +51,9 @@ pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> [Vec<Plan>; 2] {
         let mut plans = Vec::from_iter(
             by_group.values().filter_map(|it| scenario(run, anomaly, select(it)?, timing)).map(without_preload),
         );
-        plans.iter_mut().filter(|_| !needs_reads).for_each(share_clients);
+        for plan in plans.iter_mut().filter(|_| !needs_reads) {
+            share_clients(plan);
+        }
         plans.order_by_key(|plan| (depends_on_timing(plan), plan.steps.len()));
         plans
     };

@@ -60,7 +60,9 @@ impl<'a> NamedEvents<'a> {
                 plans.extend(plan.map(without_preload));
             }
         }
-        plans.iter_mut().filter(|_| !needs_reads).for_each(share_clients);
+        for plan in plans.iter_mut().filter(|_| !needs_reads) {
+            share_clients(plan);
+        }
         plans
     }
 
@@ -79,7 +81,9 @@ impl<'a> NamedEvents<'a> {
     /// Returns the scenarios in which the workload runs in the background. A failure may need the load on other keys.
     pub(super) fn with_workload(&self) -> Vec<Plan> {
         let with_faults = |mut events: Vec<Event>| {
-            events.iter_mut().for_each(|event| event.delay(WORKLOAD_MARGIN));
+            for event in &mut events {
+                event.delay(WORKLOAD_MARGIN);
+            }
             let first = events.iter().map(|event| event.from).min()?;
             let last = events.iter().map(|event| event.to).max()?;
             events.push(Event::at(first - WORKLOAD_MARGIN, Task::Workload { runs: true }));

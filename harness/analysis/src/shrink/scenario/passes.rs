@@ -38,7 +38,9 @@ impl Search<'_> {
             (!checks_results && !best.runs_workload()).then(|| {
                 changed(best, |plan| {
                     plan.steps.retain(|step| !is_pause(step));
-                    plan.steps.iter_mut().for_each(|step| step.waits = true);
+                    for step in &mut plan.steps {
+                        step.waits = true;
+                    }
                     share_clients(plan);
                 })
             })
@@ -54,7 +56,13 @@ impl Search<'_> {
         }
         self.accept_first(1, &|best, _| (!checks_results).then(|| changed(best, share_clients)));
         self.accept_first(1, &|best, _| {
-            (!checks_results).then(|| changed(best, |plan| plan.steps.iter_mut().for_each(|step| step.waits = true)))
+            (!checks_results).then(|| {
+                changed(best, |plan| {
+                    for step in &mut plan.steps {
+                        step.waits = true;
+                    }
+                })
+            })
         });
     }
 

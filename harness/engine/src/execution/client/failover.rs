@@ -49,7 +49,9 @@ impl Failover {
     pub fn from_plan(plan: &Plan) -> Option<Failover> {
         let delay_ns = plan.zones.failover_ms?.saturating_mul(NS_PER_MS);
         let mut zones = plan.zones.clone();
-        zones.list.iter_mut().for_each(|zone| zone.nodes.retain(|node| plan.serves_clients(*node)));
+        for zone in &mut zones.list {
+            zone.nodes.retain(|node| plan.serves_clients(*node));
+        }
         let health = |zone: &Zone| Health { usable: zone.nodes.clone(), noticed_at: 0, was_avoided: false };
         let health = zones.list.iter().map(health).collect();
         Some(Failover(Arc::new(Mutex::new(Routes { zones, delay_ns, health, moved: SortedMap::new() }))))

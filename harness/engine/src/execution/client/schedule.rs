@@ -107,12 +107,18 @@ impl Schedule {
                 self.skipped += 1;
                 continue;
             }
-            pace.iter_mut().for_each(|(pace, _)| pace.begin(now, &mut operation));
+            if let Some((pace, _)) = &mut pace {
+                pace.begin(now, &mut operation);
+            }
             self.is_open = true;
             let detour_ns = self.failover.as_ref().and_then(|failover| failover.reroute(now, &mut operation));
             self.detour_ns = detour_ns.unwrap_or_default();
             // A step names its node on purpose.
-            pace.iter().filter(|_| self.step.is_none()).for_each(|(pace, _)| pace.avoid_unready(&mut operation));
+            if let Some((pace, _)) = &pace
+                && self.step.is_none()
+            {
+                pace.avoid_unready(&mut operation);
+            }
             self.latest = Some((operation.node, now));
             return Due::Now(operation);
         }

@@ -33,7 +33,9 @@ impl Backups {
     }
 
     pub(super) fn note_injection(&mut self, fault: &Fault) {
-        self.restored.iter_mut().for_each(|restored| restored.extend(fault.empties()));
+        if let Some(restored) = &mut self.restored {
+            restored.extend(fault.empties());
+        }
     }
 }
 

@@ -35,7 +35,9 @@ impl Nemesis<'_> {
         let done = alongside(earlier.by_ref().map(|it| ended.push(it)).count(), stepping).await;
         let begun = std::mem::replace(&mut self.verifications, earlier);
         self.verifications.extend(begun);
-        ended.into_iter().for_each(|proof| self.record_verification(proof));
+        for proof in ended {
+            self.record_verification(proof);
+        }
         done
     }
 

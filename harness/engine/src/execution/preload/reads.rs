@@ -131,7 +131,9 @@ impl Preloader<'_> {
             (survey.is_decided() || has_stalled || started >= latest.min(deadline.end())).then_some(survey)
         };
         let mut survey = deadline.poll(Pauses::Doubling(deadline.limit / 4), round).await;
-        survey.check.findings.values_mut().for_each(|findings| findings.examples.sort());
+        for findings in survey.check.findings.values_mut() {
+            findings.examples.sort();
+        }
         survey
     }
 
@@ -194,7 +196,10 @@ impl Preloader<'_> {
                 Err(CallError::NotSent(reason) | CallError::Unknown(reason)) if failures + 1 == FAILURES_MAX => {
                     let mut survey = survey.borrow_mut();
                     survey.check.silent.insert(node.to_string(), format!("{}: {reason}", Preload::key(*index)));
-                    return keys.iter().for_each(|index| survey.answers[*index as usize].has_gap = true);
+                    for index in keys {
+                        survey.answers[*index as usize].has_gap = true;
+                    }
+                    return;
                 }
                 Err(_) => {
                     failures += 1;
@@ -250,7 +255,9 @@ impl Preloader<'_> {
             after = entries.last().map(|entry| entry.key.clone()).filter(|key| *key.0 < *Preload::END.as_bytes());
             let scan = &mut *scan.borrow_mut();
             scan.entries += entries.len() as u64;
-            entries.into_iter().for_each(|entry| self.examine_entry(node, entry, scan));
+            for entry in entries {
+                self.examine_entry(node, entry, scan);
+            }
             self.environment.progress(scan.entries, (scan.found.len() * scan.ring.copies()) as u64);
             if !more || after.is_none() {
                 return Ok(());
@@ -265,7 +272,10 @@ impl Preloader<'_> {
         };
         let Some(position) = scan.ring.replicas(&key).iter().position(|replica| *replica == node) else {
             let describe = || "is stored although the node is not a replica".to_owned();
-            return value.iter().for_each(|_| scan.survey.report(Defect::Misplaced, index, node, describe));
+            if value.is_some() {
+                scan.survey.report(Defect::Misplaced, index, node, describe);
+            }
+            return;
         };
         *found |= 1 << position;
         let bytes = self.client_settings.value_bytes;

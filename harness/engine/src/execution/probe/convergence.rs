@@ -52,7 +52,11 @@ pub(crate) fn differing_from(
     let mut by_key: SortedMap<&Key, Vec<(NodeId, &LocalEntry)>> = SortedMap::new();
     for (&node, scan) in scans {
         match scan {
-            Ok(entries) => entries.iter().for_each(|entry| by_key.entry(&entry.key).or_default().push((node, entry))),
+            Ok(entries) => {
+                for entry in entries {
+                    by_key.entry(&entry.key).or_default().push((node, entry));
+                }
+            }
             Err(reason) => differing.push(format!("{node} could not be scanned ({reason})")),
         }
     }

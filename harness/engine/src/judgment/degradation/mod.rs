@@ -114,7 +114,9 @@ impl<'r, 'a> Comparison<'r, 'a> {
     /// Returns the successes of each kind that has enough of them.
     fn by_kind(&self, time: &Range<u64>) -> SortedMap<&'a str, Vec<&'r Span<'a>>> {
         let mut kinds: SortedMap<_, Vec<_>> = SortedMap::new();
-        self.successes_in(time).iter().for_each(|span| kinds.entry(span.kind()).or_default().push(*span));
+        for span in self.successes_in(time) {
+            kinds.entry(span.kind()).or_default().push(*span);
+        }
         kinds.retain(|_, spans| spans.len() >= SUCCESSES_MIN);
         kinds
     }

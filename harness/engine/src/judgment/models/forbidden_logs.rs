@@ -132,7 +132,9 @@ impl LogChecker {
     /// Returns the verdict. `load_began` is the start of the workload, if it started, and
     /// `shutdown_began` is the time at which the nodes were asked to stop at the end of the run.
     pub fn finish(mut self, load_began: Option<Duration>, shutdown_began: Duration) -> Verdict {
-        self.logs.iter_mut().for_each(|(&node, log)| self.findings.end_line(node, log));
+        for (&node, log) in self.logs.iter_mut() {
+            self.findings.end_line(node, log);
+        }
         let describe_time = |time: Duration| match load_began {
             Some(began) if time < began => format!("{:.1} s before the workload began", (began - time).as_secs_f64()),
             Some(began) => {
@@ -357,7 +359,9 @@ mod tests {
     fn unchecked_output_is_unknown_unless_a_forbidden_line_is_found() {
         let with_endless_line = |rest: &[u8]| {
             let mut checker = checker();
-            (0..20).for_each(|_| checker.feed(N1, &[b'x'; 1 << 20], Duration::ZERO));
+            for _ in 0..20 {
+                checker.feed(N1, &[b'x'; 1 << 20], Duration::ZERO);
+            }
             assert!(checker.logs[&N1].line.len() <= LINE_BYTES_MAX + (1 << 20));
             checker.feed(N1, rest, Duration::ZERO);
             finish(checker)

@@ -50,6 +50,8 @@ fn delayed_setup(plan: &Plan, records: &Records) -> Setup {
 /// Returns the state of the nodes after all polls of a run.
 pub(crate) fn polled_state(plan: &Plan, records: &Records) -> State {
     let mut state = State::new(delayed_setup(plan, records));
-    records.observations.iter().for_each(|observation| state.apply(&observation.for_checkers()));
+    for observation in &records.observations {
+        state.apply(&observation.for_checkers());
+    }
     state
 }

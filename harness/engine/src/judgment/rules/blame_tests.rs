@@ -92,7 +92,9 @@ fn outcome(subject: &str, delays: &Delays, verdict: Option<JudgedVerdict>, mut p
         let messages = problems.iter_mut().chain(facts.incidents.iter_mut().map(|incident| &mut incident.problem));
         let messages = messages.map(|it| &mut it.message).chain(facts.exits.iter_mut().map(|it| &mut it.message));
         let explanations = verdicts.iter_mut().flat_map(|judged| &mut judged.verdict.explanation);
-        messages.chain(explanations).for_each(|text| *text = wording.to_owned());
+        for text in messages.chain(explanations) {
+            *text = wording.to_owned();
+        }
         assert_eq!(judge(Some(&facts), verdicts.clone(), problems.clone()), outcome, "reworded as `{wording}`");
     }
     outcome

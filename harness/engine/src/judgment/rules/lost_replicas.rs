@@ -134,7 +134,9 @@ fn without_late_writes(mut case: Case, from: u64, facts: &RecoveryFacts, spread_
         is_late && !is_own && !reads.contains(&request_of(write))
     });
     let late = SortedSet::from_iter(late.filter_map(|write| Some(write.completion?.index)));
-    recording.records.iter_mut().filter(|record| late.contains(&record.index)).for_each(|it| it.kind = EventType::Info);
+    for it in recording.records.iter_mut().filter(|record| late.contains(&record.index)) {
+        it.kind = EventType::Info;
+    }
     Some(case)
 }
 

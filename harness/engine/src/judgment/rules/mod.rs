@@ -79,7 +79,9 @@ pub(crate) fn apply(run: &Run<'_>, findings: &mut Findings, selects: fn(&Rule) -
             }
             Action::ReviseAll(revise) => revise(run, &mut findings.verdicts),
             Action::Refuse(kind, reasons) if run.is_entire => {
-                reasons(run, findings).into_iter().for_each(|message| findings.add(Problem { kind, message }));
+                for message in reasons(run, findings) {
+                    findings.add(Problem { kind, message });
+                }
             }
             Action::Refuse(..) => {}
             Action::Blame(cause) => blame::withdraw_failures(run, findings, cause),

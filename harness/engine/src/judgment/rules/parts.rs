@@ -24,7 +24,9 @@ pub(super) fn record_before(run: &Run<'_>, end: u64) -> RunRecord<'static> {
         for open in case.history.operations.iter_mut().filter(|operation| operation.completed >= Some(end)) {
             *open = Operation { completed: None, outcome: Outcome::Info, error: None, ..open.clone() };
         }
-        case.recording.iter_mut().for_each(|it| it.records.retain(|record| record.time < Some(end)));
+        if let Some(it) = &mut case.recording {
+            it.records.retain(|record| record.time < Some(end));
+        }
         case.final_state = None;
         records.observations.retain(|observation| observation.time() < end);
 

@@ -85,8 +85,12 @@ fn a_pass_needs_traffic_during_and_after_the_faults() {
     ];
     for (attempts, exchanges, if_passed, if_failed) in cases {
         let mut traffic = DriverTraffic::default();
-        attempts.iter().for_each(|time| traffic.attempts.add(*time));
-        exchanges.iter().for_each(|time| traffic.exchanges.add(*time));
+        for time in attempts {
+            traffic.attempts.add(*time);
+        }
+        for time in exchanges {
+            traffic.exchanges.add(*time);
+        }
         for (code, expected) in [(0, if_passed), (1, if_failed)] {
             let programs = vec![exit("driver", Stopped, 30, ""), exit("check", Exited(code), 40, "")];
             let facts = Facts { programs, driver_traffic: Some(traffic.clone()), ..Facts::default() };

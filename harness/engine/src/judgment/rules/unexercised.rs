@@ -165,7 +165,9 @@ pub(super) fn lasting_outages(run: &Run<'_>, findings: &Findings) -> Vec<String>
 /// Describes the operations that always succeeded before `period` and always failed after it.
 fn refused_operations(operations: &[&Span<'_>], period: Range<u64>) -> Vec<String> {
     let mut kinds: BTreeMap<&str, Vec<&Span<'_>>> = BTreeMap::new();
-    operations.iter().for_each(|span| kinds.entry(span.kind()).or_default().push(span));
+    for span in operations {
+        kinds.entry(span.kind()).or_default().push(span);
+    }
 
     let mut refused = Vec::new();
     for (kind, all) in kinds {

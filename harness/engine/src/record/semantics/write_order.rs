@@ -85,7 +85,9 @@ pub(crate) fn clocks_by_node(plan: &Plan, case: &Case, semantics: &Semantics) ->
 
     let mut by_node = BTreeMap::<u16, Semantics>::new();
     for (skews, fault) in skews.zip(&semantics.clock_faults) {
-        skews.iter().for_each(|skew| by_node.entry(skew.node.0).or_default().clock_faults.push(*fault));
+        for skew in skews {
+            by_node.entry(skew.node.0).or_default().clock_faults.push(*fault);
+        }
     }
     Some(by_node)
 }

@@ -262,7 +262,9 @@ impl ActiveFaults {
     /// Returns the combined effects of these faults.
     pub fn combined<'a>(faults: impl IntoIterator<Item = &'a Fault>) -> ActiveFaults {
         let mut active = ActiveFaults::default();
-        faults.into_iter().for_each(|fault| fault.take_effect(&mut active));
+        for fault in faults {
+            fault.take_effect(&mut active);
+        }
         active
     }
 }

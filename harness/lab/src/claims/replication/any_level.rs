@@ -54,7 +54,9 @@ fn section(options: &Options, final_level: Level) -> Result<Section, String> {
 
     // Write before the failure detector reacts, so that the writes are sent to the two dead
     // replicas.
-    replicas[..2].iter().for_each(|&node| scenario.kill_unnoticed(node));
+    for &node in &replicas[..2] {
+        scenario.kill_unnoticed(node);
+    }
     let quorum = result_summary(&scenario.requests(puts(Level::Quorum, &value(20, 1))));
     let quorum_hints = pending(&mut scenario)?;
     record_step("write at quorum, 2 of 3 replicas down", &quorum, quorum_hints);

@@ -109,7 +109,9 @@ pub(super) fn run_variants<T: Send>(
         plan.planted.clone_from(&options.plant);
         // The campaign's expectations do not apply to the variants, but every checker must still
         // run.
-        plan.expect.values_mut().for_each(|expectation| *expectation = Expectation::Any);
+        for expectation in plan.expect.values_mut() {
+            *expectation = Expectation::Any;
+        }
         plan
     };
 

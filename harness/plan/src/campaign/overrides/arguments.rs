@@ -71,8 +71,16 @@ fn conceal(value: &mut Value, password: &Password, is_pattern: bool) {
     match value {
         Value::Text(text) if is_pattern => password.conceal_in_patterns([text]),
         Value::Text(text) => *text = password.conceal(text),
-        Value::List(items) => items.iter_mut().for_each(|item| conceal(&mut item.value, password, is_pattern)),
-        Value::Map(entries) => entries.iter_mut().for_each(|(_, item)| conceal(&mut item.value, password, is_pattern)),
+        Value::List(items) => {
+            for item in items.iter_mut() {
+                conceal(&mut item.value, password, is_pattern);
+            }
+        }
+        Value::Map(entries) => {
+            for (_, item) in entries.iter_mut() {
+                conceal(&mut item.value, password, is_pattern);
+            }
+        }
         Value::Integer(_) | Value::Float(_) => {
             if Node::parse(password.expose()).is_ok_and(|number| number.value == *value) {
                 *value = Value::Text(password.expose().to_owned());

@@ -184,7 +184,11 @@ fn table_steps(shape: Shape, given: &[&(Key, Node)], steps: &mut Vec<Step>) {
         Shape::Choice(keys) | Shape::List(&Shape::Choice(keys)) => {
             steps.extend(keys.iter().map(step).filter(|step| given.iter().any(|(key, _)| step.matches(&key.name))));
         }
-        Shape::Either(shapes) => shapes.iter().for_each(|shape| table_steps(*shape, given, steps)),
+        Shape::Either(shapes) => {
+            for shape in shapes {
+                table_steps(*shape, given, steps);
+            }
+        }
         _ => {}
     }
 }
@@ -259,7 +263,9 @@ pub(super) fn assign(node: &mut Node, path: &[Step], value: &Value, place: Place
                 items.push(located(Value::Map(Vec::new()), place));
                 assign(items.last_mut().expect("an item was added"), path, value, place);
             } else {
-                items.iter_mut().filter(|item| has_key(item)).for_each(|item| assign(item, path, value, place));
+                for item in items.iter_mut().filter(|item| has_key(item)) {
+                    assign(item, path, value, place);
+                }
             }
             items.retain(|item| item.value != Value::Map(Vec::new()));
         }

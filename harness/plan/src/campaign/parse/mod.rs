@@ -99,7 +99,9 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let mut workload = fields.need("workload", reader).and_then(|node| {
         let node = take_named_levels(node, subject.as_mut().and_then(Option::as_mut), reader);
         let mut workload = read_workload(&node, config, (subject.is_some(), directory), reader)?;
-        subject.iter().flatten().for_each(|subject| use_default_levels(&mut workload.spec, subject));
+        for subject in subject.iter().flatten() {
+            use_default_levels(&mut workload.spec, subject);
+        }
         Some(workload)
     });
     let scenario = match fields.get(STEPS) {
@@ -183,7 +185,9 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     }
 
     let given_workload = workload_spec.zip(fields.get("workload"));
-    given_workload.into_iter().for_each(|(workload, node)| check_staleness_bound(workload, node, reader));
+    if let Some((workload, node)) = given_workload {
+        check_staleness_bound(workload, node, reader);
+    }
     let given_faults = faults.as_ref().and_then(Option::as_ref).zip(fields.get("faults"));
     if subject.is_some() {
         check_subject(loaded_subject, given_workload, given_faults, reader);

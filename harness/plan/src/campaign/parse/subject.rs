@@ -82,10 +82,14 @@ fn add_arguments(node: &Node, subject: &mut Subject, reader: &mut Reader) {
             Value::Integer(number) => Some(number.to_string()),
             _ => reader.text(item, "arguments", "a string; put the value in quotes").map(str::to_owned),
         };
-        subject.start_commands().into_iter().for_each(|command| command.extend(argument.clone()));
+        for command in subject.start_commands() {
+            command.extend(argument.clone());
+        }
     }
     subject.conceal_password();
-    subject.problems().into_iter().for_each(|problem| reader.note(Diagnostic::from_message(&problem).at(node.place)));
+    for problem in subject.problems() {
+        reader.note(Diagnostic::from_message(&problem).at(node.place));
+    }
 }
 
 /// Returns the default expectations of a subject, which are its guarantees for this workload at the

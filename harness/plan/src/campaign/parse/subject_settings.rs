@@ -42,7 +42,9 @@ pub(super) fn read_parameters(node: &Node, text: &str, subject: Option<&mut Subj
     }
 
     subject.conceal_password();
-    subject.problems().into_iter().for_each(|problem| reader.note(Diagnostic::from_message(&problem).at(node.place)));
+    for problem in subject.problems() {
+        reader.note(Diagnostic::from_message(&problem).at(node.place));
+    }
 }
 
 /// Returns a number or a boolean as the file spells it, so that a version such as `1.10` does not
@@ -74,7 +76,9 @@ pub(super) fn read_role_sizes(node: &Node, subject: &mut Subject, reader: &mut R
         let message = format!("the roles have {} nodes in total, but the limit is {PROCESSES_MAX}", subject.nodes);
         reader.note(Mistake::new(node.place, message).help("use fewer nodes"));
     } else if reader.mistakes.is_empty() {
-        subject.problems().iter().for_each(|problem| reader.note(Diagnostic::from_message(problem).at(node.place)));
+        for problem in &subject.problems() {
+            reader.note(Diagnostic::from_message(problem).at(node.place));
+        }
     }
 }
 

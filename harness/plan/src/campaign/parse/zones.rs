@@ -111,7 +111,9 @@ impl<'a> Section<'a> {
         }
 
         let mut nodes = vec![Vec::new(); names.len()];
-        zone_of.into_iter().for_each(|(member, zone)| nodes[zone].push(member));
+        for (member, zone) in zone_of {
+            nodes[zone].push(member);
+        }
         let Some(empty) = nodes.iter().position(Vec::is_empty) else { return Some(nodes) };
         let message = format!("the zone {} has no node", names[empty]);
         self.fail(given.or(self.fields.get("names"))?, message, "add nodes, or remove the zone")

@@ -54,7 +54,9 @@ pub(super) fn write(plan: &Plan, about: &str) -> Result<(String, Option<String>)
     }
 
     let mut text = String::new();
-    sections.0.iter().for_each(|(key, value)| _ = writeln!(text, "{key}: {value}"));
+    for (key, value) in &sections.0 {
+        _ = writeln!(text, "{key}: {value}");
+    }
     Ok((text, file))
 }
 
@@ -95,7 +97,9 @@ fn configured_like(mut subject: Subject, other: &Subject) -> Subject {
     subject.parameters.clone_from(&other.parameters);
     subject.choose_silent_power_cuts(None);
     for direction in Direction::BOTH {
-        other.levels.selected(direction).into_iter().for_each(|name| subject.levels.select(direction, name.to_owned()));
+        if let Some(name) = other.levels.selected(direction) {
+            subject.levels.select(direction, name.to_owned());
+        }
     }
     subject
 }

@@ -41,7 +41,9 @@ impl ScenarioFiles {
     /// Returns an error if the workload is not supported.
     pub fn of(plan: &Plan, about: &str, directory: &Path) -> Result<ScenarioFiles, NotExpressible> {
         let plan = &plan.changed(|plan| {
-            plan.subject.iter_mut().for_each(|subject| make_relative(&mut subject.folder, directory));
+            if let Some(subject) = &mut plan.subject {
+                make_relative(&mut subject.folder, directory);
+            }
             for step in &mut plan.steps {
                 if let Task::Command(command) = &mut step.task {
                     make_relative(&mut command.directory, directory);
@@ -93,7 +95,9 @@ impl FlowMap {
     }
 
     fn add_some(&mut self, key: &str, yaml: Option<impl ToString>) {
-        yaml.into_iter().for_each(|yaml| self.add(key, yaml));
+        if let Some(yaml) = yaml {
+            self.add(key, yaml);
+        }
     }
 
     /// Returns the value alone if the map has only the key of the short form.

@@ -55,11 +55,17 @@ impl Operations {
         // Workloads other than registers have only a recording.
         let recording = case.recording.as_ref().filter(|_| case.history.operations.is_empty());
         match recording.and_then(|recording| recording.operations().ok()) {
-            Some(recorded) => recorded.all.iter().for_each(|operation| {
-                let completed = operation.completion.and_then(|record| record.time);
-                count(operation.invoked_at().unwrap_or(0), completed, operation.outcome);
-            }),
-            None => case.history.operations.iter().for_each(|it| count(it.invoked, it.completed, it.outcome)),
+            Some(recorded) => {
+                for operation in &recorded.all {
+                    let completed = operation.completion.and_then(|record| record.time);
+                    count(operation.invoked_at().unwrap_or(0), completed, operation.outcome);
+                }
+            }
+            None => {
+                for it in &case.history.operations {
+                    count(it.invoked, it.completed, it.outcome);
+                }
+            }
         }
         operations.summarize();
         operations

@@ -135,7 +135,9 @@ impl<'a> Table<'a> {
         };
         let mut headings = self.headings.clone();
         if (0..headings.len()).map(|column| column_width(&headings, column)).sum::<usize>() > width {
-            headings.iter_mut().for_each(|heading| *heading = heading.replace('-', "-\n"));
+            for heading in &mut headings {
+                *heading = heading.replace('-', "-\n");
+            }
         }
 
         let mut blocks: Vec<Vec<usize>> = Vec::new();

@@ -23,7 +23,9 @@ fn report(seed: u64, verdicts: &[[&str; 3]]) -> RunReport {
 /// Returns the matrix of one seed, whose operations all take `seed` milliseconds.
 fn shard(seed: u64, judgement: &str) -> Matrix {
     let mut operations = Operations::default();
-    (0..100).for_each(|index| operations.count((index >= seed).then_some(seed * 1_000_000)));
+    for index in 0..100 {
+        operations.count((index >= seed).then_some(seed * 1_000_000));
+    }
     let row = |level: &str, verdicts: &[[&str; 3]]| {
         let mut row = Configuration::new(level, "c", "hearsay run c", [("level", level)]);
         row.record_run(&report(seed, verdicts), &operations);
@@ -37,7 +39,9 @@ fn shard(seed: u64, judgement: &str) -> Matrix {
 
 fn merged(judgements: [&str; 3]) -> Matrix {
     let mut matrix = Matrix::default();
-    [3, 1, 2].into_iter().zip(judgements).for_each(|(seed, judgement)| matrix.add(shard(seed, judgement)));
+    for (seed, judgement) in [3, 1, 2].into_iter().zip(judgements) {
+        matrix.add(shard(seed, judgement));
+    }
     matrix
 }
 
@@ -75,7 +79,9 @@ fn the_percentile_covers_the_operations_of_all_runs() {
     let mut total = Operations::default();
     for (count, latency_us, p99_ms) in [(10, 45_678, 46.0), (989, 1_240, 46.0), (1, 7, 1.2)] {
         let mut run = Operations::default();
-        (0..count).for_each(|_| run.count(Some(latency_us * 1_000)));
+        for _ in 0..count {
+            run.count(Some(latency_us * 1_000));
+        }
         total.add(&run);
         assert_eq!(total.p99_ms, Some(p99_ms));
     }

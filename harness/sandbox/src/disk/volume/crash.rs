@@ -201,7 +201,9 @@ impl Volume {
     fn reboot(&mut self) {
         let mut tree = std::mem::replace(&mut self.durable, Tree::new(self.owner));
         let unlinked: Vec<Ino> = tree.iter().filter(|(_, inode)| inode.links == 0).map(|(ino, _)| ino).collect();
-        unlinked.into_iter().for_each(|ino| tree.collect(ino, |_| false));
+        for ino in unlinked {
+            tree.collect(ino, |_| false);
+        }
         *self = Volume {
             age: self.age,
             allocated_pages: tree.iter().map(|(ino, _)| tree.allocated(ino)).sum(),

@@ -153,7 +153,9 @@ fn power_cuts_keep_the_promises_of_all_syncs() {
             let mut test =
                 Test { volume, random: ChaCha8Rng::seed_from_u64(seed), namespaces, synced: BTreeSet::new() };
             for _ in 0..5 {
-                (0..40).for_each(|_| test.step());
+                for _ in 0..40 {
+                    test.step();
+                }
                 test.cut();
             }
         }

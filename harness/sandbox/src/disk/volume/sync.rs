@@ -185,7 +185,9 @@ impl Volume {
                 self.mark_flushed_pages_clean(*ino, change);
             }
         }
-        maybe_unreachable.into_iter().for_each(|ino| self.collect_durable(ino));
+        for ino in maybe_unreachable {
+            self.collect_durable(ino);
+        }
         if self.journal.records().is_empty() {
             self.retained_pages = 0;
         }

@@ -34,7 +34,9 @@ impl Nftables {
                 self.create(NEW_ELEMENTS, |writer| list_elements(writer, &name, pairs))?;
             }
             append_object(&mut batch, NEW_CHAIN, CREATE, |writer| define_chain(writer, &name, Some(HOOK_FORWARD)));
-            rules_of(filter).into_iter().for_each(|rule| append_rule(&mut batch, &name, rule, filter.reject));
+            for rule in rules_of(filter) {
+                append_rule(&mut batch, &name, rule, filter.reject);
+            }
         }
 
         for name in self.filters.clone().map(name_of) {

@@ -156,7 +156,9 @@ fn check_map(keys: &[KeySpec], path: &str, site: &Site<'_>, confirmed: &mut BTre
 fn descend(shape: &Shape, path: &str, site: &Site<'_>, confirmed: &mut BTreeSet<String>) {
     match (shape, site.value()) {
         (Shape::List(item), Some(Value::Array(items))) => {
-            (0..items.len()).for_each(|index| descend(item, path, &site.at(&index.to_string()), confirmed));
+            for index in 0..items.len() {
+                descend(item, path, &site.at(&index.to_string()), confirmed);
+            }
         }
         (Shape::Choice(alternatives), Some(Value::Object(_))) => {
             for key in *alternatives {

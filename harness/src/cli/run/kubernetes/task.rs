@@ -136,11 +136,9 @@ impl Task {
         self.batch.chosen = choose_all(&self.batch.campaigns, variation).map_err(|error| error.to_string())?;
         let mut warnings = std::collections::BTreeSet::new();
         for campaign in self.batch.chosen.iter().filter_map(|chosen| chosen.campaign.as_ref()) {
-            campaign
-                .warnings
-                .iter()
-                .filter(|warning| warnings.insert((*warning).clone()))
-                .for_each(|warning| warn(warning));
+            for warning in campaign.warnings.iter().filter(|warning| warnings.insert((*warning).clone())) {
+                warn(warning);
+            }
             match self.batch.is_simulated {
                 true => check_simulated(&plan_of(campaign))?,
                 false => check_process_count(&plan_of(campaign)).map_err(|error| error.to_string())?,

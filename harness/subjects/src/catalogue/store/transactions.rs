@@ -184,7 +184,11 @@ impl<'a> Transaction<'a> {
                     self.node.store.step().await;
                 }
             }
-            _ => self.writes.into_iter().for_each(|(key, (_, value))| self.node.put(key, value)),
+            _ => {
+                for (key, (_, value)) in self.writes {
+                    self.node.put(key, value);
+                }
+            }
         }
         Ok(())
     }

@@ -74,7 +74,9 @@ impl Invocation {
         let Some(first) = self.arguments.first() else { return false };
         let command = format!("{} {first}", self.program);
         let extended = format!("{} {option} {first}", self.program);
-        words.iter_mut().for_each(|word| *word = word.replace(&command, &extended));
+        for word in words.iter_mut() {
+            *word = word.replace(&command, &extended);
+        }
         words.iter().any(|word| word.contains(&extended))
     }
 

@@ -98,7 +98,9 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
                     result = Some(Kind::Skipped);
                 }
                 if !open.iter().any(|element| element == "testcase") {
-                    failures.drain(..).for_each(|(kind, test, message)| events.add(kind, &test, &message));
+                    for (kind, test, message) in failures.drain(..) {
+                        events.add(kind, &test, &message);
+                    }
                 }
                 if is_case && let Some(kind) = result.take() {
                     if is_deno {
@@ -117,7 +119,9 @@ pub(super) fn read_junit(text: &str, events: &mut Events) -> quick_xml::Result<(
             _ => {}
         }
     }
-    failures.iter().for_each(|(kind, test, message)| events.add(*kind, test, message));
+    for (kind, test, message) in &failures {
+        events.add(*kind, test, message);
+    }
     deno::read_cases(&deno_cases, events);
     open.pop().map_or(Ok(()), |name| Err(IllFormedError::MissingEndTag(name).into()))
 }

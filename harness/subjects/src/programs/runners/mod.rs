@@ -221,7 +221,9 @@ impl<'a> Collector<'a> {
         let configured = || self.runners.iter().chain(&self.optional);
         if let Some(deno) = configured().find(|runner| matches!(runner.report, Report::Deno)) {
             let wrapper = format!("{}/bin/deno", self.directories.hooks.display());
-            self.commands.iter().filter(|it| it.runs(deno)).for_each(|it| it.wrap_path(words, &wrapper));
+            for it in self.commands.iter().filter(|it| it.runs(deno)) {
+                it.wrap_path(words, &wrapper);
+            }
         }
 
         let mut variables = vec![
@@ -287,7 +289,9 @@ impl<'a> Collector<'a> {
             self.read_output(runner, ended, &mut own);
             // A JUnit file names the failed tests, but it could confuse one with a broken test of the same name.
             if own.has(Kind::Broken) || matches!(runner.report, Report::Deno) {
-                own.of(Kind::Broken).chain(own.of(Kind::Failed)).for_each(|event| events.insert(event.clone()));
+                for event in own.of(Kind::Broken).chain(own.of(Kind::Failed)) {
+                    events.insert(event.clone());
+                }
             }
         }
 

@@ -116,7 +116,9 @@ fn parse_rules(text: &str) -> Vec<Rule<'_>> {
             (None, Some("endif" | "endef")) => depth = depth.saturating_sub(1),
             _ if depth > 0 => {}
             (Some(command), _) => {
-                rules.last_mut().into_iter().for_each(|it| it.recipe.push(command.trim_start_matches(['@', '-', '+'])));
+                if let Some(it) = rules.last_mut() {
+                    it.recipe.push(command.trim_start_matches(['@', '-', '+']));
+                }
             }
             (None, _) => {
                 let rule = line.split('#').next().filter(|it| !it.contains('=')).and_then(|it| it.split_once(':'));

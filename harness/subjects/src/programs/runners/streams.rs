@@ -137,7 +137,9 @@ pub(super) fn read_libtest(output: &str, events: &mut Events) {
                 for (kind, count) in [(Kind::Passed, passed), (Kind::Skipped, ignored)] {
                     // Each test takes at least one byte of the output.
                     let count = count.parse().unwrap_or(0).min(output.len());
-                    (0..count).for_each(|number| events.add(kind, &format!("{index}.{number}"), ""));
+                    for number in 0..count {
+                        events.add(kind, &format!("{index}.{number}"), "");
+                    }
                 }
                 events.add(Kind::Finished, &binary_start.to_string(), "");
                 failed.clear();

@@ -154,7 +154,9 @@ impl Format {
             let problems =
                 Vec::from_iter([Kind::Failed, Kind::Broken, Kind::Error].into_iter().flat_map(|it| listed.of(it)));
             if !problems.is_empty() {
-                problems.into_iter().for_each(|event| events.insert(event.clone()));
+                for event in problems {
+                    events.insert(event.clone());
+                }
             } else if counts.failed > 0 && !self.counts_fixtures {
                 events.add(Kind::Failed, program, &line);
             } else if counts.failed > 0 || counts.errors > 0 {

@@ -173,7 +173,9 @@ pub(super) fn read_tap(output: &str, has_ended: bool, events: &mut Events) {
         }
     }
 
-    findings.iter().for_each(|finding| events.add(finding.kind, &finding.name, &finding.message));
+    for finding in &findings {
+        events.add(finding.kind, &finding.name, &finding.message);
+    }
     if has_ended && !has_bailed_out && events.has(Kind::Suite) {
         tallies[&0].mismatch().inspect(|mismatch| events.add(Kind::Error, "", mismatch));
     }

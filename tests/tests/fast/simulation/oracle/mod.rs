@@ -63,7 +63,9 @@ fn verdicts_agree_with_the_truth() {
     }
 
     let mut survey = Survey::new();
-    plans(&selection).for_each(|plan| compare(&plan, &store, &mut survey));
+    for plan in plans(&selection) {
+        compare(&plan, &store, &mut survey);
+    }
 
     println!(
         "| Evidence | Model | Runs | Violating | Flagged | Missed | Unknown | Correct | Wrongly flagged | Unknown |"
@@ -105,7 +107,9 @@ fn a_tombstone_that_was_dropped_early_is_not_a_lost_write() {
     require!(python);
     let store = TestDirectory::new();
     let mut survey = Survey::new();
-    plans("4802+1").for_each(|plan| compare(&plan, store.path(), &mut survey));
+    for plan in plans("4802+1") {
+        compare(&plan, store.path(), &mut survey);
+    }
     let run = &survey[&(Evidence::Complete, "acknowledged-writes".to_owned())][0];
     assert_eq!((run.anomalies, run.judgement), (0, Judgement::Holds));
 }
@@ -115,10 +119,12 @@ fn rare_runs_with_ties_and_unacknowledged_writes_agree_with_the_truth() {
     require!(python);
     let store = TestDirectory::new();
     let mut survey = Survey::new();
-    ["7676+1", "8298+1", "8909+1", "11439+1", "12217+1", "15382+1", "19170+1", "20872+1", "24698+1"]
+    for plan in ["7676+1", "8298+1", "8909+1", "11439+1", "12217+1", "15382+1", "19170+1", "20872+1", "24698+1"]
         .into_iter()
         .flat_map(plans)
-        .for_each(|plan| compare(&plan, store.path(), &mut survey));
+    {
+        compare(&plan, store.path(), &mut survey);
+    }
     for model in ["acknowledged-writes", "convergence", "monotonic-reads", "writes-follow-reads"] {
         for run in &survey[&(Evidence::Complete, model.to_owned())] {
             assert_eq!(run.judgement == Judgement::Violated, run.anomalies > 0, "{model}");

@@ -198,7 +198,9 @@ async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
     }
     if environment.primitives().nodes_tell() {
         let mut copies = scan(context, nodes, planned_ms).await?;
-        copies.iter_mut().for_each(|copies| copies.retain(|key, _| !only_steps || step_keys.contains(&key.as_str())));
+        for copies in &mut copies {
+            copies.retain(|key, _| !only_steps || step_keys.contains(&key.as_str()));
+        }
         return Ok(copies);
     }
 

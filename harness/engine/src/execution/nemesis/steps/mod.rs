@@ -165,7 +165,9 @@ impl<'a> Nemesis<'a> {
             }
             Task::Heal { faults } => {
                 let indexes = Vec::from_iter(faults.iter().map(|id| self.index_of(id)));
-                indexes.iter().for_each(|index| script.requests.note_fault(self.fault(*index)));
+                for index in &indexes {
+                    script.requests.note_fault(self.fault(*index));
+                }
                 script.agreement.borrow_mut().note_heal();
                 self.heal_faults(step, &indexes).await?
             }

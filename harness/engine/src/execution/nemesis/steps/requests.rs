@@ -75,7 +75,9 @@ impl<'a> Requests<'a> {
 
     /// Kills the remaining background commands, and waits until their ends are recorded.
     pub(super) async fn cancel_all(&self) {
-        self.labeled.take().values().for_each(|(handle, _)| handle.abort());
+        for (handle, _) in self.labeled.take().values() {
+            handle.abort();
+        }
         await_recording(&self.background).await;
     }
 

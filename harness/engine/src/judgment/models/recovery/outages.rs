@@ -90,7 +90,9 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Outages<'a> {
 
 pub(super) fn most_frequent_error<'r, 'a: 'r>(failures: impl Iterator<Item = &'r Span<'a>>) -> Option<&'a str> {
     let mut errors: SortedMap<&str, u64> = SortedMap::new();
-    failures.filter_map(|span| span.error).for_each(|error| *errors.entry(error).or_default() += 1);
+    for error in failures.filter_map(|span| span.error) {
+        *errors.entry(error).or_default() += 1;
+    }
     errors.into_iter().max_by_key(|(_, count)| *count).map(|(error, _)| error)
 }
 

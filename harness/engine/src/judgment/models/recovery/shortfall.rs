@@ -76,7 +76,9 @@ fn count_by<'a, K: Ord>(
 
 fn total<'a>(groups: impl Iterator<Item = &'a Counts>) -> Counts {
     let mut total = Counts::default();
-    groups.for_each(|counts| total.add(*counts));
+    for counts in groups {
+        total.add(*counts);
+    }
     total
 }
 

@@ -246,7 +246,9 @@ fn failures_that_the_machine_can_explain_show_no_recovery() {
     let stalled = |succeeds: fn(&Write) -> bool| {
         let stall_often = |it: &mut Fixture| {
             let delays = &mut it.record.records.to_mut().delays;
-            (2..22).for_each(|at| delays.add(at * 2 * SECOND..(at * 2 + 1) * SECOND, SECOND));
+            for at in 2..22 {
+                delays.add(at * 2 * SECOND..(at * 2 + 1) * SECOND, SECOND);
+            }
         };
         fixture(44, succeeds).with(stall_often).verdict("recovery")
     };

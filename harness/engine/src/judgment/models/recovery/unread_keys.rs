@@ -21,7 +21,9 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>, service: &Service) 
         let attempt = attempt_of(span);
         let Some(baseline) = service.baseline(attempt.kind).filter(|it| it.covers_key(attempt.key)) else { continue };
         let places = [None].into_iter().chain(baseline.expects_every_key_everywhere().then_some(Some(attempt.node)));
-        places.for_each(|place| reads.entry((place, attempt.key)).or_default().push(span));
+        for place in places {
+            reads.entry((place, attempt.key)).or_default().push(span);
+        }
     }
     let is_failure = |span: &&Span<'a>| {
         let is_malformed = span.error_of(ReplyError::MalformedResult).is_some();

@@ -139,7 +139,9 @@ impl TablePair {
 
     /// Makes the replicas use rateless set reconciliation.
     pub(super) fn enable_symbols(&mut self) {
-        self.hosts.iter_mut().for_each(|host| host.table.enable_symbols(ClusterConfig::default().vnodes));
+        for host in &mut self.hosts {
+            host.table.enable_symbols(ClusterConfig::default().vnodes);
+        }
     }
 
     /// Returns `count` overwrites, one millisecond apart and an hour after all earlier writes.
@@ -158,7 +160,12 @@ impl TablePair {
         let mut cpu_us = 0.0;
         for host in &mut self.hosts {
             let writes = writes.clone();
-            cpu_us += timed(|| writes.into_iter().for_each(|(key, version)| _ = host.table.merge(key, version))).1;
+            cpu_us += timed(|| {
+                for (key, version) in writes {
+                    _ = host.table.merge(key, version);
+                }
+            })
+            .1;
             host.table.merkle_roots();
         }
         cpu_us / (2 * count) as f64

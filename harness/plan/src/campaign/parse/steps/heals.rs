@@ -101,7 +101,9 @@ impl Parser<'_> {
         let source = FaultSource::Part(Box::new(self.faults[whole].clone()), nodes);
         self.faults.push(ScriptedFault { id: id.clone(), source, members: None, when: None });
         self.active.push(part);
-        self.names.values_mut().filter(|index| **index == whole).for_each(|index| *index = part);
+        for index in self.names.values_mut().filter(|index| **index == whole) {
+            *index = part;
+        }
         self.push(key, Step::new(Task::Inject { fault: id, target: None }))
     }
 

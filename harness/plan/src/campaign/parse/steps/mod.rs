@@ -172,7 +172,9 @@ struct Parser<'a> {
 
 impl Parser<'_> {
     fn read_list(&mut self, node: &Node, name: &str) -> Option<()> {
-        self.reader.list(node, name, STEPS_EXAMPLE)?.iter().for_each(|item| _ = self.read_step(item));
+        for item in self.reader.list(node, name, STEPS_EXAMPLE)? {
+            _ = self.read_step(item);
+        }
         Some(())
     }
 
