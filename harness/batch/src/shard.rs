@@ -71,7 +71,10 @@ impl Seeds {
 
     /// Returns the seed at the 0-based `index`, or `None` past the end.
     pub fn get(&self, index: u64) -> Option<u64> {
-        let offset = index.checked_mul(self.step).filter(|_| index < self.count)?;
+        let offset = index.checked_mul(self.step)?;
+        if index >= self.count {
+            return None;
+        }
         self.first?.checked_add(offset)
     }
 }

@@ -109,7 +109,10 @@ fn take_links(roles: &mut [Role]) -> BTreeMap<String, Vec<String>> {
         take(link, "", |link| {
             let (service, alias) = parse(link)?;
             let is_unique = meanings.iter().all(|(other, name)| *name != alias || *other == service);
-            aliases.get_mut(&service).filter(|_| is_unique)?.push(alias);
+            if !is_unique {
+                return None;
+            }
+            aliases.get_mut(&service)?.push(alias);
             Some(())
         });
     }

@@ -123,11 +123,16 @@ fn take_tcp_ports(keys: &mut Value) -> Vec<u16> {
     for port in items(keys, "ports") {
         take_equal(port, "/mode", "ingress");
         let is_tcp = take(port, "/protocol", text).is_none_or(|protocol| protocol == "tcp");
-        ports.extend(take(port, "/target", |target| u16::try_from(target.as_u64()?).ok()).filter(|_| is_tcp));
+        let target = take(port, "/target", |target| u16::try_from(target.as_u64()?).ok());
+        if is_tcp {
+            ports.extend(target);
+        }
     }
     for entry in take(keys, "/expose", texts).unwrap_or_default() {
         let (range, protocol) = entry.split_once('/').unwrap_or((&entry, "tcp"));
-        ports.extend(range.split('-').filter(|_| protocol == "tcp").filter_map(|port| port.parse::<u16>().ok()));
+        if protocol == "tcp" {
+            ports.extend(range.split('-').filter_map(|port| port.parse::<u16>().ok()));
+        }
     }
     ports
 }

@@ -104,8 +104,10 @@ impl Uses {
 
     /// Describes a volume or a fresh directory, if it is shared.
     pub(crate) fn shared_volume(&self, source: &Source) -> Option<SharedVolume> {
-        let outermost =
-            self.overlapping(source).min_by_key(|entry| &entry.source).filter(|_| self.is_shared(source))?;
+        let outermost = self.overlapping(source).min_by_key(|entry| &entry.source)?;
+        if !self.is_shared(source) {
+            return None;
+        }
         let mut name = self.name(&outermost.source)?;
         name.extend(source.below(&outermost.source)?);
 

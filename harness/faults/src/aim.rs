@@ -26,7 +26,9 @@ impl Fault {
     /// Returns the fault's single target, if it has one: the only node that it affects, or the node
     /// at which all of its links begin or end.
     pub fn only_node(&self) -> Option<NodeId> {
-        if let Some(pairs) = self.pairs().filter(|_| !self.disrupts_connections()) {
+        if let Some(pairs) = self.pairs()
+            && !self.disrupts_connections()
+        {
             let &(from, to) = pairs.pairs.first()?;
             let is_in_all = |end: &Endpoint| pairs.pairs.iter().all(|(from, to)| from == end || to == end);
             return [from, to].into_iter().find_map(|end| match end {

@@ -18,7 +18,7 @@ impl Event {
     pub fn generalized(&self) -> Option<Event> {
         let general = |file: &FileOperation| {
             // The first write to a file is a different step from the later ones.
-            let previous = file.previous.filter(|_| file.operation == Operation::Write);
+            let previous = if file.operation == Operation::Write { file.previous } else { None };
             FileOperation::new(file.operation, path_pattern(&file.path), previous)
         };
 

@@ -292,9 +292,11 @@ impl FaultContext<'_> {
     /// # Errors
     /// Returns an error if the harness cannot inspect a disk or start a node.
     pub(super) async fn start_empty(&self, evidence: &mut Evidence, nodes: &[NodeId], join: Disk) -> HarnessResult<()> {
-        for &node in nodes.iter().filter(|_| join == Disk::Empty) {
-            let still_empty = self.primitives.is_empty(evidence, node).await?;
-            evidence.bit = evidence.bit.map(|bit| bit && still_empty);
+        if join == Disk::Empty {
+            for &node in nodes.iter() {
+                let still_empty = self.primitives.is_empty(evidence, node).await?;
+                evidence.bit = evidence.bit.map(|bit| bit && still_empty);
+            }
         }
         self.start_again(evidence, nodes).await
     }

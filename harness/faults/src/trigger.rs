@@ -127,10 +127,12 @@ fn read_event(fields: &Fields<'_>, reader: &mut Reader) -> Option<Event> {
         _ => fields.word::<String>(key, reader).map(|_| Event::LeaderChange)?,
     };
 
-    for unused in ["path", "previous"].into_iter().filter(|_| event.file_operation().is_none()) {
-        if let Some(node) = fields.get(unused) {
-            let error = Mistake::new(node.place, format!("`{unused}` applies only to `before` and `after`"));
-            reader.note(error.help(format!("remove `{unused}`")));
+    if event.file_operation().is_none() {
+        for unused in ["path", "previous"] {
+            if let Some(node) = fields.get(unused) {
+                let error = Mistake::new(node.place, format!("`{unused}` applies only to `before` and `after`"));
+                reader.note(error.help(format!("remove `{unused}`")));
+            }
         }
     }
     if let Err((message, help)) = event.matcher() {

@@ -135,9 +135,11 @@ impl<'a> Job<'a> {
 
     fn rejection(&self, error: io::Error) -> Error {
         let is_invalid = ["BadRequest", "is invalid"].iter().any(|words| error.to_string().contains(words));
-        match self.settings.patch.as_ref().filter(|_| is_invalid) {
-            Some(patch) => Error::Input(format!("the Job is invalid: {error}\nhelp: correct {}", patch.display())),
-            None => cannot_submit(error),
+        match &self.settings.patch {
+            Some(patch) if is_invalid => {
+                Error::Input(format!("the Job is invalid: {error}\nhelp: correct {}", patch.display()))
+            }
+            _ => cannot_submit(error),
         }
     }
 

@@ -29,7 +29,10 @@ impl<'a> Relocation<'a> {
         for entry in WalkDir::new(unpacked).min_depth(2).max_depth(2).sort_by_file_name() {
             let source = entry?.into_path();
             let name = name_in(unpacked, &source);
-            let Some((campaign, time, seed)) = parse_name(&name).filter(|_| source.is_dir()) else { continue };
+            let Some((campaign, time, seed)) = parse_name(&name) else { continue };
+            if !source.is_dir() {
+                continue;
+            }
 
             let run = RunDirectory::create(self.store, campaign, time, seed).map_err(io::Error::other)?;
             [run.logs(), run.data()].iter().try_for_each(fs::remove_dir)?;

@@ -106,7 +106,10 @@ impl Throttle {
 
     /// Returns whether another job may start.
     pub(crate) fn admits(&self, now: Duration) -> bool {
-        let Some((_, usage)) = self.survey.filter(|_| self.running > 0) else { return self.running == 0 };
+        if self.running == 0 {
+            return true;
+        }
+        let Some((_, usage)) = self.survey else { return false };
         let Times { elapsed, job_time, cpu_time, idle_time } = self.averages;
         let jobs = self.running + 1;
         // Other programs keep the time that they use.

@@ -135,7 +135,9 @@ impl Plan {
             let needed_ms = (TIMEOUT_LATENCIES * speed.slowest_ms()).next_multiple_of(1_000);
             load.client_timeout_ms = load.client_timeout_ms.max(needed_ms);
         }
-        if let Some(count) = load.settings.get(Setting::ColdKeys).filter(|_| !request.keeps_cold_keys) {
+        if let Some(count) = load.settings.get(Setting::ColdKeys)
+            && !request.keeps_cold_keys
+        {
             let share = count * u64::from(load.rate_per_s) / u64::from(planned.rate_per_s);
             load.settings.set(Setting::ColdKeys, share.max(COLD_KEYS_MIN).min(count));
         }

@@ -195,7 +195,9 @@ pub(crate) fn read_settings(
     is_maelstrom: bool,
     reader: &mut Reader,
 ) -> DiskSettings {
-    if let Some(node) = node.filter(|_| is_maelstrom) {
+    if let Some(node) = node
+        && is_maelstrom
+    {
         reader.note(Mistake::new(node.place, MAELSTROM_HAS_NO_DISK.0).help(MAELSTROM_HAS_NO_DISK.1));
     }
     let fields = node.and_then(|node| reader.section(node, "disk", DISK_KEYS));

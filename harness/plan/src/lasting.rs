@@ -104,7 +104,7 @@ impl Plan {
 
     /// Returns the ID in `lasting_fault` if the plan does not have that fault.
     pub(crate) fn unknown_lasting_fault(&self) -> Option<&str> {
-        self.lasting_fault.as_deref().filter(|_| self.lasting_index().is_none())
+        if self.lasting_index().is_none() { self.lasting_fault.as_deref() } else { None }
     }
 
     /// Checks that the system can be tested after a fault that is never healed.
@@ -131,14 +131,15 @@ impl Plan {
 
         // The guarantees of Hearsay's node allow for the loss of one copy of a value.
         let replication = self.cluster.replication;
-        let has_levels = self.abilities().has_known_protocol && !self.workload.kind().is_fully_replicated();
+        if !self.abilities().has_known_protocol || self.workload.kind().is_fully_replicated() {
+            return Ok(());
+        }
         let load = self.workload.load();
-        let levels =
+        let mut levels =
             [load.read_level, load.write_level].into_iter().chain(load.read_primaries).chain(load.write_primaries);
         let is_unavailable = |needed: usize| needed + lost.len() > replication.into();
         let can_lose_all_copies = |needed: usize| lost.len() > 1 && needed <= lost.len();
         let is_endangered = |needed: usize| is_unavailable(needed) || can_lose_all_copies(needed);
-        let mut levels = levels.filter(|_| has_levels);
         match levels.find(|level| level.replicas(replication).is_none_or(|needed| is_endangered(needed.into()))) {
             Some(level) => Err(LastingError::Level { level: level.to_string(), lost: lost.len(), replication }),
             None => Ok(()),
@@ -172,7 +173,10 @@ impl Plan {
     /// the last partition.
     fn hides_repair(&self, fault: &Fault) -> bool {
         let partition = self.faults.iter().rfind(|planned| separates_nodes(&planned.fault));
-        let Some(partition) = partition.filter(|_| self.expect.contains_key("eventual")) else { return false };
+        let Some(partition) = partition else { return false };
+        if !self.expect.contains_key("eventual") {
+            return false;
+        }
         let members = members_at_end(self);
         let endangered = &lost_nodes(fault, &members, |node| node) | &lost_nodes(fault, &members, Reverse);
         !lost_nodes(&partition.fault, &members, |node| node).is_disjoint(&endangered)

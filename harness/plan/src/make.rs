@@ -162,7 +162,9 @@ pub(crate) fn route_operations(plan: &mut Plan) {
     route_to_replicas(plan);
     route_through_outsiders(plan);
     // The members of a scenario change at times that only the run knows.
-    if let Some(coordinators) = Coordinators::of(plan).filter(|_| !plan.is_scenario()) {
+    if let Some(coordinators) = Coordinators::of(plan)
+        && !plan.is_scenario()
+    {
         for operation in &mut plan.operations {
             coordinators.redirect(operation.at_ms, &mut operation.node);
         }

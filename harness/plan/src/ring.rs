@@ -158,7 +158,9 @@ pub(super) fn assign_members(
                 continue;
             }
             let leaving = change.leaving_node().and_then(|_| free.choose(&mut rng).copied());
-            retired.extend(leaving.filter(|_| retires));
+            if retires {
+                retired.extend(leaving);
+            }
             let joining = change.joining_node().map(|_| first_spare(&members.spares));
             planned.fault.set_ring_change(match change {
                 RingChange::Join(node) => RingChange::Join(joining.unwrap_or(node)),
@@ -205,14 +207,14 @@ pub(super) fn assign_members(
                 let targets_changing_node = wanted.len() == 1
                     && matches!(fault, Fault::Crash { .. } | Fault::Pause { .. })
                     && rng.random_range(0..2) == 0;
-                let targets = match changing_node.filter(|_| targets_changing_node) {
-                    Some(changing_node) => vec![changing_node],
+                let targets = match changing_node {
+                    Some(changing_node) if targets_changing_node => vec![changing_node],
                     // The nodes that joined later move too, because they announce their addresses in another way.
-                    None if matches!(fault, Fault::AddressChange { .. }) => {
+                    _ if matches!(fault, Fault::AddressChange { .. }) => {
                         let count = if wanted.len() == usize::from(founders) { available.len() } else { wanted.len() };
                         BTreeSet::from_iter(available.sample(&mut rng, count).copied()).into_iter().collect()
                     }
-                    None => {
+                    _ => {
                         let mut targets: Vec<NodeId> =
                             wanted.iter().filter(|node| available.contains(node)).copied().collect();
                         available.retain(|node| !targets.contains(node));

@@ -9,7 +9,10 @@ use crate::{Plan, PlannedFault};
 /// Moves faults so that each role has a node that crashes, pauses or restarts on its own. A role gives up
 /// a fault only if it keeps another.
 pub(crate) fn aim_at_every_role(plan: &mut Plan) {
-    let Some(subject) = plan.subject.as_ref().filter(|_| !plan.at_leader) else { return };
+    let Some(subject) = plan.subject.as_ref() else { return };
+    if plan.at_leader {
+        return;
+    }
     let role_of = |planned: &PlannedFault| Some(subject.role_of(stopped_node(&planned.fault)?)?.0);
 
     for (name, _) in subject.roles.iter().filter(|(_, role)| !role.job) {

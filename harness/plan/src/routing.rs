@@ -113,7 +113,10 @@ pub(crate) fn route_through_outsiders(plan: &mut Plan) {
     for (index, operation) in plan.operations.iter().enumerate() {
         let is_write = !matches!(operation.action, Action::Read { .. } | Action::Scan { .. });
         let mut ending = writes.range_mut(operation.at_ms + 1..=operation.at_ms + PARTITION_END_MS);
-        if let Some((_, indices)) = ending.next().filter(|_| is_write && operation.client >= sticky_clients) {
+        if let Some((_, indices)) = ending.next()
+            && is_write
+            && operation.client >= sticky_clients
+        {
             indices.push(index);
         }
     }
@@ -125,7 +128,9 @@ pub(crate) fn route_through_outsiders(plan: &mut Plan) {
             let zone = plan.zones.index_of(plan.operations[index].node);
             let local = Vec::from_iter(plan.cluster.members.iter().filter(|node| plan.zones.index_of(**node) == zone));
             let mut choice = stream(plan.seed, "outsider", end_ms * OUTSIDERS + rng.random_range(0..OUTSIDERS));
-            if let Some(&&outsider) = local.choose(&mut choice).filter(|_| rng.random::<f64>() < share) {
+            if let Some(&&outsider) = local.choose(&mut choice)
+                && rng.random::<f64>() < share
+            {
                 plan.operations[index].node = outsider;
             }
         }

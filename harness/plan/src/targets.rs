@@ -64,7 +64,8 @@ impl<'a> Cluster<'a> {
                 .chain([range.as_str()]),
         );
         let allowed = format!("{allowed}, or a list of nodes and roles");
-        let resolve = |name: &str| self.resolve(name.trim()).filter(|_| name.trim() != "leader" || key == "target");
+        let resolve =
+            |name: &str| if name.trim() == "leader" && key != "target" { None } else { self.resolve(name.trim()) };
 
         let mut targets = Vec::new();
         for item in reader.one_or_more(node, key, &allowed)? {
@@ -218,7 +219,9 @@ impl<'a> Cluster<'a> {
             }
             fault if is_named && !fault.processes().is_empty() => *fault = draw_among(variant, &candidates, rng),
             fault => {
-                if let Some(node) = fault.only_node().filter(|_| is_named) {
+                if let Some(node) = fault.only_node()
+                    && is_named
+                {
                     fault.exchange(node, candidates[rng.random_range(0..candidates.len())]);
                 }
             }
@@ -247,7 +250,10 @@ impl<'a> Cluster<'a> {
         let others = self.members.iter().copied().filter(|node| !targets.contains(node)).map(Endpoint::Node);
         let others = if shape == PartitionShape::Clients { vec![Endpoint::Clients] } else { others.collect() };
         let outgoing = targets.iter().flat_map(|&node| others.iter().map(move |&to| (Endpoint::Node(node), to)));
-        let incoming = outgoing.clone().map(|(from, to)| (to, from)).filter(|_| shape != PartitionShape::OneWay);
+        if shape == PartitionShape::OneWay {
+            return outgoing.collect();
+        }
+        let incoming = outgoing.clone().map(|(from, to)| (to, from));
         outgoing.chain(incoming).collect()
     }
 

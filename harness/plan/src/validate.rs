@@ -102,8 +102,10 @@ impl Plan {
             problems.add(Diagnostic::from_message(&problem).one_line());
         }
 
-        let mut members = self.cluster.members.iter().filter(|_| !subject.roles.is_empty());
-        if let Some(node) = members.find(|node| subject.role_of(**node).is_none_or(|(_, role)| role.job)) {
+        if !subject.roles.is_empty()
+            && let Some(node) =
+                self.cluster.members.iter().find(|node| subject.role_of(**node).is_none_or(|(_, role)| role.job))
+        {
             problems.add(format!("{node} has no role; raise `nodes` of one of the subject's roles"));
         }
         for (direction, level) in

@@ -135,10 +135,12 @@ impl Zones {
     /// join the zones in rotation.
     pub(crate) fn add_spares(&mut self, spares: impl Iterator<Item = NodeId>, changes: &[RingChange]) {
         let count = self.list.len();
-        for spare in spares.filter(|_| count > 0) {
-            let change = changes.iter().find(|change| change.joining_node() == Some(spare));
-            let inherited = change.and_then(|change| self.index_of(change.leaving_node()?));
-            self.list[inherited.unwrap_or(usize::from(spare.0 - 1) % count)].nodes.push(spare);
+        if count > 0 {
+            for spare in spares {
+                let change = changes.iter().find(|change| change.joining_node() == Some(spare));
+                let inherited = change.and_then(|change| self.index_of(change.leaving_node()?));
+                self.list[inherited.unwrap_or(usize::from(spare.0 - 1) % count)].nodes.push(spare);
+            }
         }
     }
 

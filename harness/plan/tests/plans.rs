@@ -66,9 +66,11 @@ fn assert_invariants(campaign: &Campaign, plan: &Plan) {
         let at_least = usize::try_from(kind.at_least).expect("small");
         let count = plan.faults.iter().filter(|fault| drawn_from(fault, kind)).count();
         assert!(count >= at_least, "{context}: {count} of {kind:?}");
-        for variant in kind.variants.iter().filter(|_| at_least >= kind.variants.len()) {
-            let found = plan.faults.iter().any(|fault| matches_variant(fault, *variant, campaign.nodes()));
-            assert!(found, "{context}: no {variant:?}");
+        if at_least >= kind.variants.len() {
+            for variant in kind.variants.iter() {
+                let found = plan.faults.iter().any(|fault| matches_variant(fault, *variant, campaign.nodes()));
+                assert!(found, "{context}: no {variant:?}");
+            }
         }
     }
 

@@ -136,7 +136,9 @@ impl Layout {
     ) -> String {
         let mut text = ReportWriter::with_title(self, title, notes);
         text.results(results, true);
-        keys.inspect(|keys| text.violating_keys(keys));
+        if let Some(keys) = keys {
+            text.violating_keys(keys);
+        }
         text.problems(problems, &NodeRoles::default());
         text.rules(&results.rules);
         let unavailable = unavailable_in_run(&results.unavailable);

@@ -147,7 +147,10 @@ pub(crate) fn read_store(store: &Path) -> io::Result<Vec<Stored>> {
         for directory in subdirectories(&campaign)? {
             let run = RunDirectory::open(&directory);
             let name = directory.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            let Some(time) = parse_start_time(&name).filter(|_| run.plan().exists()) else { continue };
+            let Some(time) = parse_start_time(&name) else { continue };
+            if !run.plan().exists() {
+                continue;
+            }
             // An unreadable verdict counts as missing.
             let report: Option<RunReport> = load_json(&run.verdict()).ok().flatten();
             runs.push(Stored {

@@ -41,7 +41,9 @@ impl Connections {
 
     /// Discards the connection to a node, so that the next request opens a new one.
     pub(crate) fn discard(&self, node: NodeId) {
-        self.open.get(node).inspect(|connection| self.open.discard(connection));
+        if let Some(connection) = self.open.get(node) {
+            self.open.discard(&connection);
+        }
     }
 
     /// Sends a request to `node`, connecting first if necessary. `timeout` covers both steps.

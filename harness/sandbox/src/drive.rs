@@ -37,8 +37,9 @@ pub(super) async fn drive<C: Client>(
     loop {
         let now = recorder.now();
         let is_stopped = stop.borrow_and_update().is_some();
-        let wake_at = match sessions.first_free().filter(|_| !is_stopped) {
+        let wake_at = match sessions.first_free() {
             None => None,
+            Some(_) if is_stopped => None,
             Some((_, from)) if from > now => Some(from),
             Some((session, _)) => {
                 let client = free.get_mut(&session).expect("the session is free");

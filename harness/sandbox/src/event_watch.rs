@@ -73,10 +73,12 @@ struct Armed {
 pub(crate) fn prepare_logs(plan: &Plan, directory: &Path) -> io::Result<()> {
     // A trigger can move to another node during the run.
     let awaits_lines = plan.triggers.values().any(|trigger| matches!(trigger.event, Event::Log(_)));
-    for node in all_nodes(plan).into_iter().filter(|_| awaits_lines) {
-        let log = logs::open(&directory.join(format!("{node}.log")))?;
-        // Without FUSE, the triggers only fire later.
-        let _ = log.mount_gate(&Path::new(SCRATCH).join("output").join(node.to_string()));
+    if awaits_lines {
+        for node in all_nodes(plan) {
+            let log = logs::open(&directory.join(format!("{node}.log")))?;
+            // Without FUSE, the triggers only fire later.
+            let _ = log.mount_gate(&Path::new(SCRATCH).join("output").join(node.to_string()));
+        }
     }
     Ok(())
 }
@@ -243,7 +245,9 @@ impl EventWatch {
     }
 
     fn observe(&self, state: &mut State, node: NodeId, event: &Event, new_path: Option<&str>) {
-        if let Some((began, sightings)) = state.record.as_mut().filter(|_| !matches!(event, Event::After(_))) {
+        if let Some((began, sightings)) = state.record.as_mut()
+            && !matches!(event, Event::After(_))
+        {
             sightings.add(node, event, began.elapsed().as_millis() as u64);
         }
 

@@ -153,7 +153,7 @@ pub(crate) fn resume() {
     };
 
     // The status file is unreachable from inside an image, so it is opened first.
-    let status_path = std::env::var_os(STATUS_VARIABLE).filter(|_| action == Action::Main.word());
+    let status_path = if action == Action::Main.word() { std::env::var_os(STATUS_VARIABLE) } else { None };
     let status_file = status_path.and_then(|path| File::options().append(true).open(path).ok());
 
     let (verb, result) = match action == Action::Sync.word() {

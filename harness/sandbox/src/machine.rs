@@ -520,7 +520,9 @@ impl Primitives for Machine {
 
     async fn restore_disk(&self, evidence: &mut Evidence, fault: &str, node: NodeId) -> HarnessResult<u64> {
         let upgraded_at = lock(&self.upgraded_at).get(&node).copied();
-        if let Some(operator) = self.operator.as_ref().filter(|_| self.backup_time(fault, node) < upgraded_at) {
+        if let Some(operator) = self.operator.as_ref()
+            && self.backup_time(fault, node) < upgraded_at
+        {
             operator.repeat_upgrade(node);
         }
 

@@ -71,7 +71,9 @@ fn sample_all(nodes: &Nodes, time: u64) -> Vec<ResourceSample> {
             networks.entry(network).or_default().push(pid);
         }
     }
-    network_of(std::process::id()).inspect(|own| _ = networks.remove(own));
+    if let Some(own) = network_of(std::process::id()) {
+        networks.remove(&own);
+    }
 
     let sample = |node| {
         let pid = nodes.pid(node)?;

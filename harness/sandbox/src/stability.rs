@@ -45,8 +45,10 @@ async fn watch(plan: &Plan, environment: &dyn Environment, nodes: &Nodes) -> Opt
         // A node may exit for as long as another one is slow to recover.
         let others = all_nodes(plan).into_iter().filter(|node| !looping.contains(node) && nodes.is_up(*node));
         let others_serve = join_all(others.map(|node| primitives.reach(node))).await.iter().all(Result::is_ok);
-        for &node in looping.iter().filter(|_| others_serve) {
-            nodes.report_crash_loop(node);
+        if others_serve {
+            for &node in looping.iter() {
+                nodes.report_crash_loop(node);
+            }
         }
         return (!others_serve).then(|| format!("{first} kept exiting while another node had not recovered"));
     }

@@ -255,12 +255,17 @@ async fn write_and_read(
 
     // A system may bring its other replicas up to date much later, so one replica with the value is enough.
     let mut replicas = Vec::new();
-    for &node in nodes.iter().filter(|_| has_local_reads) {
-        let result = ask(node, Request { f: "read-local", ..request(None) }).await?;
-        let invalid =
-            |message| Trouble { key: "client", message: format!("`read-local` failed: {message}"), log: String::new() };
-        crate::inspect::parse(Topic::Replicas, key, &result, &[]).map_err(invalid)?;
-        replicas.push(result);
+    if has_local_reads {
+        for &node in nodes.iter() {
+            let result = ask(node, Request { f: "read-local", ..request(None) }).await?;
+            let invalid = |message| Trouble {
+                key: "client",
+                message: format!("`read-local` failed: {message}"),
+                log: String::new(),
+            };
+            crate::inspect::parse(Topic::Replicas, key, &result, &[]).map_err(invalid)?;
+            replicas.push(result);
+        }
     }
     if has_local_reads && !replicas.iter().any(contains_test_value) {
         let message = format!("{TEST_VALUE} was written, but `read-local` returned {}", Value::from(replicas));

@@ -69,12 +69,20 @@ impl SubjectOperator {
             // A command on the node runs in the node's image anyway.
             let arguments = place.command(&arguments[usize::from(arguments[0] == IN_IMAGE)..]);
             let mut command = node_command(&version.subject, version.image.as_ref(), &place, &arguments);
-            directory.filter(|_| version.image.is_none()).map(|directory| command.current_dir(directory));
+            if let Some(directory) = directory
+                && version.image.is_none()
+            {
+                command.current_dir(directory);
+            }
             output.capture(&mut command)?;
             self.nodes.spawn_on(node, command)?
         } else {
             let mut command = self.prepared_command(node, &arguments, prepare)?;
-            directory.filter(|_| arguments[0] != IN_IMAGE).map(|directory| command.current_dir(directory));
+            if let Some(directory) = directory
+                && arguments[0] != IN_IMAGE
+            {
+                command.current_dir(directory);
+            }
             output.capture(&mut command)?;
             errors.map(|errors| errors.capture_errors(&mut command)).transpose()?;
             self.endpoints.spawn(command)?

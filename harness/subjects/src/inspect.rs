@@ -139,9 +139,11 @@ pub(crate) fn parse(
     items.ok_or_else(|| {
         let values = result.as_array().map_or(std::slice::from_ref(result), Vec::as_slice);
         let is_corrupt = |value: &&Value| !(value.is_u64() || value.is_null() || is_quoted_integer(value));
-        match values.iter().find(is_corrupt).filter(|_| !matches!(topic, Topic::Views | Topic::PendingWork)) {
-            Some(value) => ReplyError::CorruptReply.encode(format!("`{}`", excerpt(&value.to_string()))),
-            None => format!("the client returned {}, but the result must be {expected}", excerpt(&result.to_string())),
+        match values.iter().find(is_corrupt) {
+            Some(value) if !matches!(topic, Topic::Views | Topic::PendingWork) => {
+                ReplyError::CorruptReply.encode(format!("`{}`", excerpt(&value.to_string())))
+            }
+            _ => format!("the client returned {}, but the result must be {expected}", excerpt(&result.to_string())),
         }
     })
 }

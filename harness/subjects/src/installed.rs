@@ -70,7 +70,9 @@ pub(crate) fn is_installed(subject: &Subject, program: &str) -> bool {
 /// Returns the first line of output of the subject's `version` command, if there is any.
 pub fn version(subject: &Subject) -> Option<String> {
     // The command of an image needs the sandbox, so the run itself reports that version.
-    subject.version.first().filter(|_| subject.image.is_none())?;
+    if subject.version.is_empty() || subject.image.is_some() {
+        return None;
+    }
     let subject = &subject.filled_in().ok()?;
     let output = command(subject, &subject.version).stdin(Stdio::null()).output().ok()?;
     let printed = [output.stdout, output.stderr].concat();

@@ -72,7 +72,10 @@ pub(crate) async fn measure(prober: &Prober, plan: &Plan, startup: Duration) -> 
 
     // More clients help only if the subject serves them in parallel.
     let is_parallel = plan.doubles_throughput(Speed { clients: Some(1), ..alone }, speed);
-    let Some(more) = plan.more_clients(speed).filter(|_| is_parallel) else { return Some(speed) };
+    let Some(more) = plan.more_clients(speed) else { return Some(speed) };
+    if !is_parallel {
+        return Some(speed);
+    }
     clients.extend((count..more as usize).map(open));
     let crowded = under_load(&mut clients, Speed { clients: Some(more), ..speed }).await;
     let serves_all = clients.iter().all(|client| client.has_succeeded);

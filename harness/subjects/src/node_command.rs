@@ -114,7 +114,7 @@ fn preparation(
 
 /// Completes a start command that is empty or begins with an option with the image's own command.
 pub(crate) fn main_arguments(image: Option<&Image>, start: Vec<String>) -> Vec<String> {
-    let image = image.filter(|_| start.first().is_none_or(|word| word.starts_with('-')));
+    let image = if start.first().is_none_or(|word| word.starts_with('-')) { image } else { None };
     let default = match image.map_or(&[][..], Image::command) {
         // Such a Cmd exists to be replaced. Existing subjects rely on any other Cmd being kept.
         [rest @ .., last] if INFORMATIONAL.contains(&last.as_str()) => {

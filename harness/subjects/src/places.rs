@@ -100,7 +100,9 @@ impl Places {
         changes: &BTreeMap<String, String>,
     ) -> anyhow::Result<()> {
         let mut subject = stored.clone();
-        self.configured().get(&node).inspect(|earlier| subject.parameters.clone_from(&earlier.parameters));
+        if let Some(earlier) = self.configured().get(&node) {
+            subject.parameters.clone_from(&earlier.parameters);
+        }
         subject.parameters.extend(changes.clone());
         self.configured().insert(node, subject.filled_in()?);
         self.update(node)

@@ -26,7 +26,7 @@ pub fn prepare(plan: &Plan, announce: impl Fn(&str)) -> Result<(), String> {
     let mut images: SortedMap<String, Image> = SortedMap::new();
     for original in subject.for_each_role() {
         let role = roles.next();
-        let upgraded = original.upgraded().filter(|_| has_upgrade(plan));
+        let upgraded = if has_upgrade(plan) { original.upgraded() } else { None };
         for mut version in [original.into_owned()].into_iter().chain(upgraded) {
             if let Some(reference) = version.image.as_ref().filter(|reference| !images.contains_key(*reference)) {
                 let fetched = image::fetch_for(&subject, reference, |message| announce(&redact(message)));
@@ -51,7 +51,9 @@ fn check_programs(
     faults: &SortedSet<&str>,
 ) -> Result<(), String> {
     let start = main_arguments(image.map(|(_, image)| image), subject.start.clone());
-    if let Some((reference, _)) = image.filter(|_| start.first().is_none_or(|program| program.starts_with('-'))) {
+    if let Some((reference, _)) = image
+        && start.first().is_none_or(|program| program.starts_with('-'))
+    {
         return Err(format!(
             "the image `{reference}` has no default command that starts a server\nhelp: name the program in `start`"
         ));
@@ -68,7 +70,7 @@ fn check_programs(
         let locate = |command: &Command| usize::from(command[0] == IN_IMAGE);
         for command in [&fault.inject].into_iter().chain(&fault.heal) {
             let is_in_image = fault.run_on == RunOn::Node || locate(command) == 1;
-            commands.push((&command[locate(command)..], image.filter(|_| is_in_image)));
+            commands.push((&command[locate(command)..], if is_in_image { image } else { None }));
         }
     }
 

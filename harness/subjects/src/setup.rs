@@ -51,7 +51,7 @@ impl SubjectOperator {
                 let now = Instant::now();
                 if now + RETRY_DELAY >= deadline {
                     // If the deadline cut this attempt short, the previous attempt explains more.
-                    let reason = earlier_reason.filter(|_| now >= deadline).unwrap_or(reason);
+                    let reason = if now >= deadline { earlier_reason.unwrap_or(reason) } else { reason };
                     let output =
                         log_tail(&self.log).lines().last().map(|line| format!("; its last output was: {line}"));
                     return Err(SetupError::Command {

@@ -95,7 +95,7 @@ pub(crate) struct NodeVersions {
 impl NodeVersions {
     /// Creates the versions from a node's settings. Their images are not loaded yet.
     pub(crate) fn new(subject: Subject, role: Option<Role>, has_upgrade: bool) -> NodeVersions {
-        let upgraded = subject.upgraded().filter(|_| has_upgrade).map(|new| Version::new(new, role.clone()));
+        let upgraded = if has_upgrade { subject.upgraded().map(|new| Version::new(new, role.clone())) } else { None };
         NodeVersions {
             original: Version::new(subject, role),
             upgraded,

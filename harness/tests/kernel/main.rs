@@ -94,7 +94,9 @@ fn run_tests() -> ExitCode {
         };
         add("", Command::new("/proc/self/exe"));
 
-        if let Some(copy) = copy.as_ref().filter(|_| group.as_nobody) {
+        if let Some(copy) = copy.as_ref()
+            && group.as_nobody
+        {
             let mut command = Command::new(copy.path().join("kernel"));
             command.uid(NOBODY).gid(NOBODY).current_dir("/");
             add("nobody::", command);

@@ -99,7 +99,7 @@ impl Fields<'_> {
     pub fn word_in<T: DeserializeOwned>(&self, node: &Node, key: &str, reader: &mut Reader) -> Option<T> {
         let words = self.words(key);
         reader.word(node, key, &words.join(", "), |word| {
-            T::deserialize(StrDeserializer::<Error>::new(word)).ok().filter(|_| words.contains(&word))
+            if words.contains(&word) { T::deserialize(StrDeserializer::<Error>::new(word)).ok() } else { None }
         })
     }
 }

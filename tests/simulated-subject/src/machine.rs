@@ -169,7 +169,10 @@ impl Primitives for Machine {
     async fn stood_still(&self, _: &mut Evidence, node: NodeId, since: PausedProcess) -> HarnessResult<Option<bool>> {
         let store = self.store.lock();
         let node = store.node(node);
-        Ok(node.process.as_ref().filter(|_| node.starts == since.process).map(|process| process.is_paused))
+        if node.starts != since.process {
+            return Ok(None);
+        }
+        Ok(node.process.as_ref().map(|process| process.is_paused))
     }
 
     async fn resume(&self, _evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {

@@ -186,7 +186,7 @@ impl Case {
         let shared = store.clone();
         let open = Box::new(move || -> Box<dyn Session> { Box::new(Driver::new(&case, shared.clone())) });
         let has_same_nodes = plan.cluster.members.len() == usize::from(self.design.nodes) && plan.spares == 0;
-        let clients = ClientSide::in_process(plan, open).filter(|_| has_same_nodes);
+        let clients = if has_same_nodes { ClientSide::in_process(plan, open) } else { None };
 
         tokio::spawn(work_in_background(store.clone()));
         if let Some(stalls) = self.machine.stalls {

@@ -150,8 +150,10 @@ fn write_text(out: &mut String, shrunk: &Shrunk, plan: &Plan, scenario: Option<&
             0 => writeln!(out, "\nScenario ({steps}; no time was left to run it)")?,
             _ => writeln!(out, "\nScenario ({steps}; it reproduced the failure in {reproduced} of {runs} {kind})")?,
         }
-        for line in text.lines().filter(|_| text.lines().count() <= LINES_MAX) {
-            writeln!(out, "  {line}")?;
+        if text.lines().count() <= LINES_MAX {
+            for line in text.lines() {
+                writeln!(out, "  {line}")?;
+            }
         }
         writeln!(out, "\nscenario: {command}")?;
     }

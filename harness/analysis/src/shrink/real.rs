@@ -174,11 +174,10 @@ impl RealProcesses {
         };
         let _ = fs::remove_file(&stderr_path);
         // After a kill, `latest` may still be the previous run of this store.
-        let report = report.filter(|_| !matches!(ended, Ok(None)));
-        report
-            .as_ref()
-            .zip(self.workers.as_ref())
-            .inspect(|((_, report), workers)| workers.note_run(report.overloaded));
+        let report = if matches!(ended, Ok(None)) { None } else { report };
+        if let Some(((_, report), workers)) = report.as_ref().zip(self.workers.as_ref()) {
+            workers.note_run(report.overloaded);
+        }
         if reason.is_some() {
             *self.broken.lock().expect("the lock is not poisoned") = reason;
         }

@@ -35,7 +35,7 @@ impl Entry {
         has_many_seeds: bool,
     ) -> Entry {
         let recorder = Recorder::new(&chosen.name, command, Some(seed_loop.replay.clone()), min_finished_runs);
-        let campaign = chosen.campaign.as_ref().filter(|_| !chosen.combination.is_empty());
+        let campaign = if chosen.combination.is_empty() { None } else { chosen.campaign.as_ref() };
         let settings = chosen.combination.iter().map(|setting| (setting.key(), setting.value()));
         let configuration =
             campaign.map(|campaign| Configuration::new(&chosen.name, &campaign.name, command, settings));

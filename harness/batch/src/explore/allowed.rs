@@ -47,18 +47,20 @@ impl Allowed {
                 _ => None,
             });
 
-            for variant in kind.variants.iter().copied().chain(crashes).filter(|_| kind.at_least > 0 || kind.weight > 0)
-            {
-                let targets = campaign.fault_candidates(kind, variant);
-                let draw = |count: usize| variant.draw(count as u16, &mut stream(0, "fault-sample", 0));
-                // Sizes count within the target.
-                let sample = draw(if draw(nodes.len()).processes().is_empty() { nodes.len() } else { targets.len() });
-                let name = match &kind.packets {
-                    // No episode uses this name, because an episode relies on its partitions to isolate nodes.
-                    PacketChoice::Filter(filter) => format!("partition {filter}"),
-                    _ => sample.custom_name().unwrap_or(sample.kind()).to_owned(),
-                };
-                entries.push(Entry { kind: kind.clone(), variant, name, targets, sample });
+            if kind.at_least > 0 || kind.weight > 0 {
+                for variant in kind.variants.iter().copied().chain(crashes) {
+                    let targets = campaign.fault_candidates(kind, variant);
+                    let draw = |count: usize| variant.draw(count as u16, &mut stream(0, "fault-sample", 0));
+                    // Sizes count within the target.
+                    let sample =
+                        draw(if draw(nodes.len()).processes().is_empty() { nodes.len() } else { targets.len() });
+                    let name = match &kind.packets {
+                        // No episode uses this name, because an episode relies on its partitions to isolate nodes.
+                        PacketChoice::Filter(filter) => format!("partition {filter}"),
+                        _ => sample.custom_name().unwrap_or(sample.kind()).to_owned(),
+                    };
+                    entries.push(Entry { kind: kind.clone(), variant, name, targets, sample });
+                }
             }
         }
         entries.retain(|entry| entry.variant != Variant::Partition(PartitionShape::Clients));

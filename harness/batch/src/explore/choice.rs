@@ -125,7 +125,7 @@ impl Chooser<'_> {
         let reliability = |approach: &Approach| self.sites.reliability(approach);
         approaches.sort_by(|a, b| reliability(b).total_cmp(&reliability(a)).then(a.route.cmp(&b.route)));
         let varied = approaches.choose_weighted(rng, |approach| reliability(approach).powi(2)).ok();
-        let approach = varied.filter(|_| is_varied).unwrap_or(&approaches[0]);
+        let approach = if is_varied && let Some(varied) = varied { varied } else { &approaches[0] };
 
         let (expected_ms, per_occasion) = match site.is_steady {
             true => (self.sites.period_ms(site), approach.events.div_ceil(approach.bursts.max(1))),

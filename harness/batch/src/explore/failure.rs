@@ -140,7 +140,9 @@ pub(super) fn failures(script: &Script, report: &RunReport, facts: &Facts, playe
     let mut all = Vec::new();
     // The verdict on restarts replaces the problems of the exits.
     let is_judged = report.verdicts.iter().any(|judged| judged.verdict.checker == RESTARTS);
-    if let Some(exit) = facts.main_exit().filter(|_| !is_judged) {
+    if let Some(exit) = facts.main_exit()
+        && !is_judged
+    {
         let is_blamed = report.problems.iter().any(|problem| problem.kind == ProblemKind::NodeDied);
         let outcome = if is_blamed { Outcome::Violation } else { Outcome::Unknown };
         let effect = describe_exit(script, report, facts, exit);

@@ -91,7 +91,9 @@ impl Findings {
             Some(finding) => {
                 finding.add(&failure);
                 let at_cause = failure.suspects.iter().find(|suspect| location(suspect) == finding.key());
-                at_cause.or(failure.suspects.first()).inspect(|suspect| sites.record_failure(suspect));
+                if let Some(suspect) = at_cause.or(failure.suspects.first()) {
+                    sites.record_failure(suspect);
+                }
             }
             None => group.pending.push_back(failure),
         }

@@ -75,7 +75,7 @@ impl Sites {
         for (event, bursts) in sightings.iter() {
             let period_ms = self.find(event, true).map(|index| self.period_ms(&self.all[index]));
             let is_disturbed = |node| played.node.is_none_or(|disturbed| disturbed == node);
-            let own = Observation::of(bursts, &time_ms, is_disturbed).filter(|_| *route != Route::Failover);
+            let own = if *route == Route::Failover { None } else { Observation::of(bursts, &time_ms, is_disturbed) };
 
             match (own, Observation::of(bursts, &time_ms, |node| !is_disturbed(node))) {
                 (Some(seen), _) if period_ms.is_none_or(|period_ms| 2 * (seen.delay_ms + LEAD_MS) < period_ms) => {

@@ -157,7 +157,7 @@ impl Writer<'_> {
         let first = self.faults.len();
         let mut rng = stream(episode.seed, "episode", 0);
         let cast = self.cast(episode, &mut rng);
-        let outage = episode.action.filter(|_| episode.exposure == Exposure::Failover);
+        let outage = if episode.exposure == Exposure::Failover { episode.action } else { None };
         let outage = outage.and_then(|action| self.allowed.outage(action));
 
         let lagging = self.begin(episode, &cast, outage.unwrap_or(Action::Crash));
@@ -214,7 +214,13 @@ impl Writer<'_> {
 
     /// Adds the faults of the episode's route and its own fault, and advances to the end of that fault.
     fn strike(&mut self, episode: &Episode, cast: &Cast, rng: &mut impl Rng) {
-        let disturbed = cast.others.first().copied().filter(|_| episode.on_peer).unwrap_or(cast.target);
+        let disturbed = if episode.on_peer
+            && let Some(&peer) = cast.others.first()
+        {
+            peer
+        } else {
+            cast.target
+        };
         let restart = Fault::Crash { nodes: vec![disturbed] };
         match &episode.route {
             Route::Steady | Route::Failover => self.now_ms += 1,

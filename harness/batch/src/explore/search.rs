@@ -276,7 +276,9 @@ impl Search {
     /// Makes the pairs of a trial available again.
     pub(super) fn release(&mut self, trial: &Trial) {
         for episode in &trial.episodes {
-            self.state.sites.index_of(episode).zip(episode.action).map(|pair| self.in_flight.remove(&pair));
+            if let Some(pair) = self.state.sites.index_of(episode).zip(episode.action) {
+                self.in_flight.remove(&pair);
+            }
         }
     }
 
@@ -297,12 +299,14 @@ impl Search {
         for (goal, is_reached) in goals(&ran.report.verdicts) {
             *self.counts.models.entry(goal.to_owned()).or_default().get_or_insert(0) += u64::from(is_reached);
         }
-        for judged in ran.report.verdicts.iter().filter(|_| !ran.report.interrupted) {
-            let held = self.counts.models.entry(judged.verdict.checker.clone()).or_insert(Some(0));
-            match judged.verdict.judgement {
-                Judgement::Holds => *held = held.map(|runs| runs + 1),
-                Judgement::Violated => *held = None,
-                Judgement::Unknown => {}
+        if !ran.report.interrupted {
+            for judged in ran.report.verdicts.iter() {
+                let held = self.counts.models.entry(judged.verdict.checker.clone()).or_insert(Some(0));
+                match judged.verdict.judgement {
+                    Judgement::Holds => *held = held.map(|runs| runs + 1),
+                    Judgement::Violated => *held = None,
+                    Judgement::Unknown => {}
+                }
             }
         }
     }
@@ -320,13 +324,15 @@ impl Search {
 
         // After a failure, a trigger may have missed only because the system was broken.
         let counts = |played: &&Played| played.has_struck || (played.is_unfired && ran.failures.is_empty());
-        for played in ran.played.iter().filter(counts).filter(|_| !ran.report.interrupted) {
-            // One failure can hide another, so only a run without failures clears its pairs.
-            let has_passed = played.is_complete && ran.failures.is_empty();
-            self.state.sites.record_attempt(&played.episode, played.has_struck, has_passed);
-            self.counts.tries += u64::from(played.is_complete && is_checked && played.episode.aim.is_some());
-            self.counts.episodes += 1;
-            self.counts.episodes_ms += played.time_ms.end.saturating_sub(played.time_ms.start);
+        if !ran.report.interrupted {
+            for played in ran.played.iter().filter(counts) {
+                // One failure can hide another, so only a run without failures clears its pairs.
+                let has_passed = played.is_complete && ran.failures.is_empty();
+                self.state.sites.record_attempt(&played.episode, played.has_struck, has_passed);
+                self.counts.tries += u64::from(played.is_complete && is_checked && played.episode.aim.is_some());
+                self.counts.episodes += 1;
+                self.counts.episodes_ms += played.time_ms.end.saturating_sub(played.time_ms.start);
+            }
         }
     }
 

@@ -166,7 +166,10 @@ impl Search {
 
     /// Reports the faults and the sites that the search lacks if the machine has a `problem` with a device.
     fn report_unavailable_faults(&self, summary: &mut Summary, kinds: Vec<&str>, problem: Option<&str>) {
-        let Some(reason) = problem.filter(|_| !kinds.is_empty()) else { return };
+        let Some(reason) = problem else { return };
+        if kinds.is_empty() {
+            return;
+        }
         let (outcome, messages) = match self.options.require_faults {
             true => (Outcome::Unknown, &mut summary.problems),
             false => (Outcome::AsExpected, &mut summary.notes),

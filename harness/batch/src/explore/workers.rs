@@ -103,7 +103,7 @@ impl<'a> Explorer<'a> {
         }
 
         let search = &mut self.lock().0;
-        let remaining = self.options.time.checked_sub(self.began.elapsed()).filter(|_| !search.is_over());
+        let remaining = if search.is_over() { None } else { self.options.time.checked_sub(self.began.elapsed()) };
         // Most jobs keep searching while the others diagnose.
         let jobs = self.running.load(Ordering::Relaxed) + 1;
         let has_capacity = remaining.is_none() || search.findings.diagnoses_in_progress() < jobs.div_ceil(3);

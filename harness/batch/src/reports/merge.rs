@@ -93,7 +93,8 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut BatchTally) {
     let is_present = |shard: &Shard| found.iter().any(|(_, results)| results.shard == *shard);
     // Unsharded results are complete on their own, even next to sharded ones.
     let is_sharded = shards.is_some() || of > 1;
-    let expected: Vec<Shard> = (1..=of).filter(|_| is_sharded).map(|number| Shard { of, number }).collect();
+    let expected: Vec<Shard> =
+        if is_sharded { (1..=of).map(|number| Shard { of, number }).collect() } else { Vec::new() };
     for shard in expected.iter().filter(|shard| !is_present(shard)) {
         let message = "the shard has no results: it did not run, or its results were not copied here".to_owned();
         night.problems.insert(format!("shard {shard} is missing"), message);
@@ -124,7 +125,9 @@ fn join(found: &[LoadedResults], shards: Option<u64>, night: &mut BatchTally) {
 
         let seeds =
             describe_disagreement(files, |results| results.seeds.clone().unwrap_or_else(|| "random seeds".to_owned()));
-        if let Some(message) = seeds.filter(|_| !is_unsharded) {
+        if let Some(message) = seeds
+            && !is_unsharded
+        {
             let message = format!(
                 "the shards used different seed ranges: {message}; give every shard the same --seed and \
                  --seeds"

@@ -101,7 +101,7 @@ impl Outputs {
                 try_to_write(path).map_err(|error| BatchError::OutputNotWritable(option, path.clone(), error))?;
             }
         }
-        let github_summary = step_summary().filter(|_| args.summary.is_none());
+        let github_summary = if args.summary.is_none() { step_summary() } else { None };
         let OutputPaths { junit, summary, html, .. } = args.clone();
         Ok(Outputs {
             junit,

@@ -189,7 +189,7 @@ impl Series {
 
     /// Returns the seed with this index, unless the series has stopped.
     pub(super) fn seed_of_round(&self, round: u64) -> Option<u64> {
-        self.seed_loop.seeds.get(round).filter(|_| self.summary.stopped.is_none())
+        if self.summary.stopped.is_none() { self.seed_loop.seeds.get(round) } else { None }
     }
 
     /// Stops the series if it has a seed for this round but its time limit has expired.

@@ -182,15 +182,18 @@ impl<E> Coordinator for Batch<'_, E> {
 
     fn next_job(&mut self) -> Option<u64> {
         let may_start = self.workers.may_start_run(self.seed_loop, self.began);
-        let seed = self.seed_loop.seeds.get(self.chosen_seeds).filter(|_| may_start)?;
+        let seed = self.seed_loop.seeds.get(self.chosen_seeds)?;
+        if !may_start {
+            return None;
+        }
         self.chosen_seeds += 1;
         Some(seed)
     }
 
     fn receive(&mut self, message: Option<Option<SeedResult>>, _: usize) {
-        match message.flatten().filter(|_| self.error.is_none()) {
-            Some(result) => self.error = self.record(result).err(),
-            None => self.recorder.save_if_due(),
+        match message.flatten() {
+            Some(result) if self.error.is_none() => self.error = self.record(result).err(),
+            _ => self.recorder.save_if_due(),
         }
         if self.error.is_some() || self.totals.stopped.is_some() {
             self.workers.stop.store(true, Ordering::Relaxed);

@@ -131,7 +131,7 @@ impl Execution<'_> {
                 let change = self.await_change(agreed, watch_time(plan, has_relapsed)).await?;
                 let is_late = deadline.has_passed();
                 let (state, explanation) = self.await_convergence(&deadline).await;
-                let converged_after = state.converged_after.filter(|_| !is_late);
+                let converged_after = if is_late { None } else { state.converged_after };
                 let explanation = converged_after.is_none().then_some(change).into_iter().chain(explanation).collect();
                 Some((FinalState { converged_after, nodes: agreed.nodes.clone(), ..state }, explanation))
             };
@@ -189,11 +189,13 @@ impl Execution<'_> {
         // Run anti-entropy twice on each node. In a converged cluster, the second exchange should
         // find nothing to repair.
         let mut second_exchanges = BTreeMap::new();
-        for &node in members.iter().filter(|_| has_converged && end_state::needs_second_exchange(self.plan)) {
-            if primitives.ask(node, ClientRequest::Repair).await.is_ok()
-                && let Ok(answer) = primitives.ask(node, ClientRequest::Repair).await
-            {
-                second_exchanges.extend(end_state::second_exchange(&answer).map(|exchange| (node, exchange)));
+        if has_converged && end_state::needs_second_exchange(self.plan) {
+            for &node in members.iter() {
+                if primitives.ask(node, ClientRequest::Repair).await.is_ok()
+                    && let Ok(answer) = primitives.ask(node, ClientRequest::Repair).await
+                {
+                    second_exchanges.extend(end_state::second_exchange(&answer).map(|exchange| (node, exchange)));
+                }
             }
         }
         // Wait for the nodes to prune their logs before reading their final statuses.

@@ -53,7 +53,9 @@ impl Execution<'_> {
         self.continue_while(|| service.continues()).await;
 
         // The comparison of the replicas finds the other differences.
-        if let Some(observer) = observer.filter(|_| checks_agreement(self.plan)) {
+        if let Some(observer) = observer
+            && checks_agreement(self.plan)
+        {
             let polls = Deadline::after(self.environment, POLL_WAIT_MAX);
             self.continue_while(|| !observer.has_polled_since(recovered) && !polls.has_passed()).await;
             let wait = AgreementWait::begin(self.context(), observer, self.limit(), recovered);

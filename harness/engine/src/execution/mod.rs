@@ -316,7 +316,9 @@ impl<'a> Execution<'a> {
             return Ok(ScheduleEnd::NotRecovered(missing));
         }
         self.environment.cluster_recovered();
-        if let Some(pace) = self.environment.pace().filter(|_| self.plan.abilities().reports_status) {
+        if let Some(pace) = self.environment.pace()
+            && self.plan.abilities().reports_status
+        {
             // The status of the nodes has shown that the earlier failures are over.
             pace.state().service.restart(Some(self.now()));
         }
@@ -343,7 +345,9 @@ impl<'a> Execution<'a> {
         unless_ended(self.environment, select(pin!(background), pin!(self.await_load_end(observer)))).await;
 
         self.environment.end_load();
-        self.environment.pace().inspect(|pace| pace.state().ended = self.now());
+        if let Some(pace) = self.environment.pace() {
+            pace.state().ended = self.now();
+        }
         self.now()
     }
 

@@ -213,7 +213,9 @@ impl<'a> Observer<'a> {
                 scope = Some(few).filter(|few| !few.is_empty()).or(scope);
             }
 
-            if let Some(scope) = scope.as_mut().filter(|_| !self.preferred.borrow().is_empty()) {
+            if let Some(scope) = scope.as_mut()
+                && !self.preferred.borrow().is_empty()
+            {
                 scope.extend(self.preferred.borrow().iter().cloned());
                 scope.sort_unstable();
                 scope.dedup();
@@ -225,7 +227,9 @@ impl<'a> Observer<'a> {
                 previous = began;
                 self.answered.borrow_mut().insert(Node(node.0), began);
                 let time = self.environment.now().saturating_sub(began).checked_div(count);
-                if let Some(time) = time.filter(|_| self.topic == Topic::Replicas) {
+                if let Some(time) = time
+                    && self.topic == Topic::Replicas
+                {
                     let [_, older, newer] = latest_times.map(|known| if known == 0 { time } else { known });
                     latest_times = [older, newer, time];
                 }

@@ -33,9 +33,12 @@ impl<'a> ServiceWait<'a> {
         let Some(pace) = self.context.environment.pace() else { return false };
         let mut state = pace.state();
         let since = state.service.oldest_outage();
-        let Some(since) = since.filter(|_| !state.has_lasting_outage && state.held_since.is_none()) else {
+        let Some(since) = since else {
             return false;
         };
+        if state.has_lasting_outage || state.held_since.is_some() {
+            return false;
+        }
         state.has_lasting_outage = self.of_outage.count_from(since).has_passed();
         !state.has_lasting_outage && !self.overall.has_passed()
     }

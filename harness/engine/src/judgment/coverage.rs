@@ -131,6 +131,7 @@ fn blind_spots(plan: &Plan, case: &Case, verdict: &Verdict, counts: &BTreeMap<St
         (has_blind_writes && checks_values && write_order != OrderOfWrites::RealTime, "lost-blind-write", BLIND_WRITES),
         (ignores_refusals && records.any(is_refusal), "wrong-refusal", NO_REFUSAL),
     ];
-    let spots = of_any_system.iter().chain(without_final_state.iter().filter(|_| !plan.abilities().lists_entries));
+    let further = if plan.abilities().lists_entries { &[] } else { without_final_state.as_slice() };
+    let spots = of_any_system.iter().chain(further);
     spots.filter(|(applies, ..)| *applies).map(|(_, name, text)| gap(name, text)).collect()
 }

@@ -81,7 +81,9 @@ pub(super) fn check_each_key(
     };
     found.retain(|(_, verdict)| verdict.judgement == Judgement::Violated);
     for (key, verdict) in &mut found {
-        parts.get(key).inspect(|part| name_serving_nodes(part, &spans(part), verdict));
+        if let Some(part) = parts.get(key) {
+            name_serving_nodes(part, &spans(part), verdict);
+        }
     }
     found
 }
@@ -127,7 +129,7 @@ fn keys_of_operations(case: &Case, indexes: &[OpIndex]) -> impl Iterator<Item = 
 
     let records = case.recording.iter().flat_map(|recording| &recording.records);
     for record in records.filter(|record| indexes.contains(&record.op_index())) {
-        let steps = record.value.as_list().filter(|_| record.f.as_ref() == "txn").unwrap_or_default();
+        let steps = if record.f.as_ref() == "txn" { record.value.as_list().unwrap_or_default() } else { &[] };
         let of_steps = steps.iter().filter_map(|step| step.as_list()?.get(1));
         keys.extend(record.key.iter().chain(of_steps).filter_map(Datum::as_name).map(str::to_owned));
     }

@@ -52,7 +52,9 @@ pub fn judge(plan: Option<&Plan>, mut record: RunRecord<'_>, request: Request<'_
     let lost = record.records.facts.as_ref().and_then(|facts| Some(facts.recovery.as_ref()?.lost.clone()));
     let plan = plan.map(|plan| Plan::without_nodes(Cow::Borrowed(plan), &lost.unwrap_or_default()));
     let plan = plan.as_deref();
-    plan.inspect(|plan| phases::divide_scenario(plan, &mut record));
+    if let Some(plan) = plan {
+        phases::divide_scenario(plan, &mut record);
+    }
     let mut expect = request.models.cloned().or_else(|| Some(models::expected(plan?, &record))).unwrap_or_default();
     if record.outcome.unless_failed(models::validate(&expect)).is_none() {
         expect.clear();
@@ -66,8 +68,12 @@ pub fn judge(plan: Option<&Plan>, mut record: RunRecord<'_>, request: Request<'_
     notes::explain(&run, &mut findings);
 
     let mut report = RunReport { onsets, ..describe(&run, findings) };
-    plan.filter(|_| record.case.is_some() && !request.omits_statistics)
-        .inspect(|it| add_statistics(it, &run, &mut report));
+    if let Some(plan) = plan
+        && record.case.is_some()
+        && !request.omits_statistics
+    {
+        add_statistics(plan, &run, &mut report);
+    }
     report
 }
 
@@ -99,7 +105,10 @@ fn describe(run: &Run<'_>, Findings { verdicts, problems, notes, rules, is_delay
         operations_skipped: executed.undone.skipped,
         operations_remaining: executed.undone.remaining,
         operations_prevented: Default::default(),
-        coverage: run.plan.filter(|_| run.record.case.is_some()).map(coverage).unwrap_or_default(),
+        coverage: match run.plan {
+            Some(plan) if run.record.case.is_some() => coverage(plan),
+            _ => Default::default(),
+        },
         verdicts,
         unavailable: run.record.unavailable.clone(),
         staleness: None,

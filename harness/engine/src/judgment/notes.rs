@@ -30,7 +30,9 @@ const UNDECLARED_SHAPES_NOTE: &str = "The client program executes the steps of a
 pub(crate) fn explain(run: &Run<'_>, findings: &mut Findings) {
     let Some(plan) = run.plan else { return };
     for JudgedVerdict { verdict, .. } in findings.verdicts.iter_mut().filter(|it| is_of_clients(run, &it.verdict)) {
-        if let Some(subject) = plan.subject.as_ref().filter(|_| properties(&verdict.checker).checks_values) {
+        if let Some(subject) = plan.subject.as_ref()
+            && properties(&verdict.checker).checks_values
+        {
             for note in advise_on_semantics(run, plan, subject, verdict) {
                 add_note(verdict, note);
                 // The overview of a run shows its notes, but not the explanation of a pass.
@@ -53,8 +55,10 @@ pub(crate) fn explain(run: &Run<'_>, findings: &mut Findings) {
         run.facts.assertions.note(),
         run.facts.preload.as_ref().and_then(preload_note),
     ];
-    findings.notes.extend(notes.into_iter().flatten().filter(|_| run.is_entire));
-    findings.notes.extend(run.is_entire.then(|| super::degradation::notes(run)).into_iter().flatten());
+    if run.is_entire {
+        findings.notes.extend(notes.into_iter().flatten());
+        findings.notes.extend(super::degradation::notes(run));
+    }
     findings.notes.extend(overload_note(run, findings));
 }
 
@@ -143,7 +147,10 @@ fn has_list_program(plan: &Plan) -> bool {
 /// Returns whether the plan has general transactions, but the clients sent only single appends.
 pub(super) fn has_fallen_back(plan: &Plan, case: &Case) -> bool {
     let is_general = |steps: &[Value]| single_append_steps(steps).len() < steps.len();
-    let Some(recording) = case.recording.as_ref().filter(|_| has_list_program(plan)) else { return false };
+    let Some(recording) = case.recording.as_ref() else { return false };
+    if !has_list_program(plan) {
+        return false;
+    }
     let invocations = recording.client_records().filter(|record| record.kind == hearsay_checkers::EventType::Invoke);
     let mut sent =
         invocations.filter_map(|record| serde_json::from_str::<Vec<Value>>(&export::json(&record.value)).ok());

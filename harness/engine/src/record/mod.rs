@@ -93,7 +93,7 @@ impl<'a> RunRecord<'a> {
         let has_history = plain_or_compressed(&directory.history()).exists();
         let case = has_history.then(|| outcome.unless_failed(load_case(directory.path()))).flatten();
 
-        let metrics = open_lines(&directory.metrics()).ok().filter(|_| !plan.limits.is_empty());
+        let metrics = if plan.limits.is_empty() { None } else { open_lines(&directory.metrics()).ok() };
         outcome.counted = metrics.map(sampled_counters).unwrap_or_default();
         outcome.marks = sampled_marks(&directory.metrics());
         RunRecord {

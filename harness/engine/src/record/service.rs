@@ -114,8 +114,10 @@ impl Progress {
         if baseline.is_served(attempt) {
             self.failing.remove(&node);
             self.serving.insert(node);
-            for place in [None, Some(node)].into_iter().filter(|_| has_failing_keys) {
-                self.keys.remove(&(place, key.to_owned()));
+            if has_failing_keys {
+                for place in [None, Some(node)] {
+                    self.keys.remove(&(place, key.to_owned()));
+                }
             }
             self.debt = (self.debt - 1.0).max(0.0);
             self.servers.insert(node);
@@ -136,9 +138,12 @@ impl Progress {
             return;
         };
         let places = [Some(None), baseline.expects_every_key_everywhere().then_some(Some(node))].into_iter().flatten();
-        for place in places.filter(|_| baseline.covers_key(key) && !self.servers.is_empty()) {
-            let failing = self.keys.entry((place, key.to_owned())).or_insert(FailingKey { chance: 1.0, forgotten_at });
-            *failing = FailingKey { chance: failing.chance * usual, forgotten_at };
+        if baseline.covers_key(key) && !self.servers.is_empty() {
+            for place in places {
+                let failing =
+                    self.keys.entry((place, key.to_owned())).or_insert(FailingKey { chance: 1.0, forgotten_at });
+                *failing = FailingKey { chance: failing.chance * usual, forgotten_at };
+            }
         }
     }
 
@@ -237,7 +242,8 @@ impl Service {
         let outages = self.progress.iter_mut().filter_map(|(kind, progress)| {
             progress.forget(now);
             let is_in_use = progress.latest.values().any(|latest| latest.forgotten_at > now);
-            progress.outage.filter(|_| is_in_use && progress.is_suspect(&self.baselines[kind]))
+            let outage = progress.outage?;
+            (is_in_use && progress.is_suspect(&self.baselines[kind])).then_some(outage)
         });
         outages.min()
     }

@@ -49,7 +49,7 @@ impl<'a> Span<'a> {
     }
 
     fn of_records(operation: RecordedOperation<'a>) -> Span<'a> {
-        let steps = operation.argument().items().filter(|_| operation.f() == "txn").unwrap_or_default();
+        let steps = if operation.f() == "txn" { operation.argument().items().unwrap_or_default() } else { &[] };
         let invoked = operation.invoked_at().unwrap_or(0);
         let error = operation.completion.and_then(|record| record.error.as_ref()?.as_name());
         Span {
@@ -97,7 +97,7 @@ pub(crate) fn is_write(plan: &Plan, span: &Span<'_>) -> bool {
 
 /// Returns the operations of a case in the order of their invocations.
 pub(crate) fn spans(case: &Case) -> Vec<Span<'_>> {
-    let recording = case.recording.as_ref().filter(|_| case.history.operations.is_empty());
+    let recording = if case.history.operations.is_empty() { case.recording.as_ref() } else { None };
     let recorded = recording.and_then(|recording| recording.operations().ok()).unwrap_or_default().all;
     case.history.operations.iter().map(Span::of_register).chain(recorded.into_iter().map(Span::of_records)).collect()
 }

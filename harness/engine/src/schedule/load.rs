@@ -176,7 +176,7 @@ pub(crate) fn availability(plan: &Plan) -> AvailabilityBounds {
     let share = percent.map(|percent| f64::from(percent) / 100.0);
     let default = AvailabilityBounds::default();
     // Maelstrom requires a single rate, whether or not faults are active.
-    let overall = share.filter(|_| plan.workload.name() == "maelstrom");
+    let overall = if plan.workload.name() == "maelstrom" { share } else { None };
     AvailabilityBounds {
         success_share_faults_min: share,
         success_share_calm_min: overall.unwrap_or(default.success_share_calm_min),

@@ -45,7 +45,7 @@ impl NodeRoles {
         let mut words = line.split(' ').peekable();
         while let Some(word) = words.next() {
             let (name, end) = word.split_at(word.trim_end_matches(PUNCTUATION).len());
-            let next = words.peek().filter(|_| end.is_empty());
+            let next = if end.is_empty() { words.peek() } else { None };
             let follows = |role| next.is_some_and(|next| role_of(next) == Some(role) || *next == format!("({role})"));
             labeled.push(match role_of(word) {
                 Some(role) if !follows(role) && !line.contains(&format!("`{role}` on {name}")) => {

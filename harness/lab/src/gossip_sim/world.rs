@@ -451,7 +451,9 @@ impl World {
         assert!(waiting <= PENDING_EVENTS_MAX, "broadcast storm: {waiting} messages are in flight at once");
         for (to, message) in effects.send {
             if self.can_reach(node, to) {
-                if let Some(zones) = self.zones.as_mut().filter(|_| zone_of(node) != zone_of(to)) {
+                if let Some(zones) = self.zones.as_mut()
+                    && zone_of(node) != zone_of(to)
+                {
                     zones.messages += 1;
                     zones.payloads += message.payloads() as u64;
                 }

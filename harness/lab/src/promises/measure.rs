@@ -102,7 +102,10 @@ impl Measured {
             Judgement::Violated => &mut tally.violated,
             Judgement::Unknown => &mut tally.unknown,
         } += 1;
-        let Some(kind) = verdict.kinds.first().filter(|_| verdict.judgement == Judgement::Violated) else { return };
+        let Some(kind) = verdict.kinds.first() else { return };
+        if verdict.judgement != Judgement::Violated {
+            return;
+        }
         let is_allowed = match self.promise.standing {
             Standing::Promised => false,
             Standing::WhileClocksAgree => trial.clocks_off,

@@ -119,7 +119,10 @@ pub fn each_promised_workload(name_or_path: &str) -> Option<Vec<String>> {
 
 /// Splits `SUBJECT:SUFFIX` into the subject, its directory and the suffix.
 fn without_suffix(name_or_path: &str) -> Option<(&str, PathBuf, &str)> {
-    let (subject, suffix) = name_or_path.rsplit_once(':').filter(|_| !inputs::exists(Path::new(name_or_path)))?;
+    let (subject, suffix) = name_or_path.rsplit_once(':')?;
+    if inputs::exists(Path::new(name_or_path)) {
+        return None;
+    }
     Some((subject, subject_directory(subject)?, suffix))
 }
 

@@ -303,20 +303,24 @@ impl Audit<'_> {
             self.errors.extend(problems.map(|problem| Diagnostic::from_message(&problem).at(place)));
         }
 
-        if let Some(role) = spec.role.as_ref().filter(|_| subject.node_for_programs(spec).is_none()) {
+        if let Some(role) = spec.role.as_ref()
+            && subject.node_for_programs(spec).is_none()
+        {
             let message = format!("the subject has no running role `{role}`");
             self.refuse(&["workload", "*", "role"], &message, "name one of its `roles` that is not a job");
         }
-        if let Some(node) = subject.unchecked_node().filter(|_| spec.programs().next().is_some()) {
+        if let Some(node) = subject.unchecked_node()
+            && spec.programs().next().is_some()
+        {
             let name = subject.role_of(node).map_or("the subject".to_owned(), |(role, _)| format!("the role `{role}`"));
             let message = format!("{name} has no readiness check, so the programs may run before it has started");
             let help = "add a `ready` check that passes only if the service works";
             self.warnings.extend(self.diagnostic(&["subject"], &message, help));
         }
-        for key in
-            ["copies", "repeat", "stop", "run_results", "requires_traffic"].into_iter().filter(|_| spec.run.is_empty())
-        {
-            self.refuse(&["workload", "*", key], &format!("`{key}` has no effect without a driver"), "add `run`");
+        if spec.run.is_empty() {
+            for key in ["copies", "repeat", "stop", "run_results", "requires_traffic"] {
+                self.refuse(&["workload", "*", key], &format!("`{key}` has no effect without a driver"), "add `run`");
+            }
         }
         if spec.check.is_empty() {
             self.refuse(
@@ -326,9 +330,11 @@ impl Audit<'_> {
             );
         }
         let has_model = self.campaign.expect.keys().any(|name| hearsay_checkers::find(name).is_some());
-        for key in ["assume", "options"].into_iter().filter(|_| !has_model) {
-            let message = format!("`{key}` has no effect, because no model checks a history");
-            self.refuse(&["workload", "*", key], &message, "name a model in `expect`");
+        if !has_model {
+            for key in ["assume", "options"] {
+                let message = format!("`{key}` has no effect, because no model checks a history");
+                self.refuse(&["workload", "*", key], &message, "name a model in `expect`");
+            }
         }
         for key in ["keys", "clients", "rate", "key_life", "mix"] {
             let message = format!("`swarm.{key}` has no effect, because the drivers choose their own operations");

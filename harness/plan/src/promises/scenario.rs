@@ -240,7 +240,7 @@ impl Scenario {
     /// Returns the reason if that copy also has every value that its clients have read. Only read
     /// repair stores a value that came from another replica.
     pub(super) fn own_copy_has_reads(&self) -> Option<String> {
-        self.own_copy().filter(|_| self.reads_one_node() || self.configuration.read_repair != ReadRepair::None)
+        if self.reads_one_node() || self.configuration.read_repair != ReadRepair::None { self.own_copy() } else { None }
     }
 
     /// Checks that acknowledged writes are never lost.

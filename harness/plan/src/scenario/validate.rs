@@ -184,7 +184,9 @@ impl<'a> State<'a> {
         })?;
         if let Some(change) = planned.fault.ring_change() {
             change.leaving_node().into_iter().try_for_each(|node| self.check_member(node))?;
-            change.leaving_node().inspect(|node| _ = self.members.remove(node));
+            if let Some(node) = change.leaving_node() {
+                self.members.remove(&node);
+            }
             self.members.extend(change.joining_node());
         }
         require(

@@ -100,9 +100,11 @@ impl Subject {
         for (name, role) in self.roles.iter() {
             let conditions = self.conditions(role).into_iter();
             problems.extend(conditions.filter_map(|(other, state)| self.dependency_problem(name, other, state)));
-            problems.extend(keys_of_servers(role).filter(|_| role.job).map(|key| {
-                format!("`{key}` has no effect on the job `{name}`, which runs once\nhelp: remove `{key}` or `job`")
-            }));
+            if role.job {
+                problems.extend(keys_of_servers(role).map(|key| {
+                    format!("`{key}` has no effect on the job `{name}`, which runs once\nhelp: remove `{key}` or `job`")
+                }));
+            }
         }
 
         let total = usize::from(self.nodes) + self.job_nodes().len();

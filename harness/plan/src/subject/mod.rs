@@ -247,7 +247,9 @@ impl Subject {
         let mut commands: Vec<&mut Command> = Vec::new();
         // With an image, an empty `start` stands for the image's own command.
         let has_image = self.has_image();
-        commands.extend(Some(&mut self.start).filter(|start| has_image || !start.is_empty()));
+        if has_image || !self.start.is_empty() {
+            commands.push(&mut self.start);
+        }
         commands.extend(self.upgrade.iter_mut().flat_map(Upgrade::start_commands));
         commands.extend(self.first_start.iter_mut().chain(self.rejoin.as_mut().map(|rejoin| &mut rejoin.start)));
         for (_, role) in self.roles.iter_mut() {

@@ -49,8 +49,11 @@ impl Place<'_> {
             filled.push_str(&rest[..at]);
             rest = &rest[at..];
             let is_variable = text[..text.len() - rest.len()].ends_with('$');
-            let found =
-                placeholder_name_at(rest).filter(|_| !is_variable).and_then(|name| Some((name, self.value(name)?)));
+            let found = if is_variable {
+                None
+            } else {
+                placeholder_name_at(rest).and_then(|name| Some((name, self.value(name)?)))
+            };
             let consumed = match found {
                 Some((name, value)) => {
                     filled.push_str(&value);

@@ -106,7 +106,7 @@ impl Subject {
         let mut subject = self.clone();
         let value = |key: &str| zone.or((key != "files").then_some("default")).map(str::to_owned);
         subject.replace_placeholders(|key, name| {
-            value(key).filter(|_| name == "zone" && !self.parameters.contains_key(name))
+            if name == "zone" && !self.parameters.contains_key(name) { value(key) } else { None }
         });
         subject
     }

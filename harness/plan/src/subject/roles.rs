@@ -220,7 +220,7 @@ impl Subject {
         subject.upgrade = role.upgrade.or(subject.upgrade);
 
         subject.image = role.image.or(subject.image);
-        subject.data_mount = role.data_mount.or(subject.data_mount).filter(|_| role.volumes.is_none());
+        subject.data_mount = if role.volumes.is_none() { role.data_mount.or(subject.data_mount) } else { None };
         subject.not_root = role.not_root.unwrap_or(subject.not_root && role.user.is_none());
         subject.stop_signal = role.stop_signal.or(subject.stop_signal);
         subject.faults.extend(role.faults);

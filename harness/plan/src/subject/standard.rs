@@ -259,7 +259,9 @@ fn lasting_faults(subject: &Subject, survived: &[Survived]) -> Vec<String> {
     if Survived::LastingPartition.applies_to(subject) {
         faults.push(format!("partition: {{shapes: isolate-one{target}}}"));
         let partial = ["partition: {target: n1, shapes: one-way}", "partition: {target: n1, from: n2}"];
-        faults.extend(partial.into_iter().filter(|_| has_fixed_members).map(str::to_owned));
+        if has_fixed_members {
+            faults.extend(partial.map(str::to_owned));
+        }
     }
     faults
 }

@@ -97,7 +97,7 @@ impl KnownFindings {
                 // A shard may have marked the finding already.
                 let dates = finding.known_since.take().into_iter().chain(earlier.map(|known| known.first.clone()));
                 let new_cause = earlier.and_then(|known| known.describe_new_cause(&causes));
-                finding.known_since = dates.min().filter(|_| new_cause.is_none());
+                finding.known_since = if new_cause.is_none() { dates.min() } else { None };
                 let note = new_cause.filter(|note| !batch.notes.contains(note));
                 batch.notes.extend(note);
                 if finding.known_since.is_some() {

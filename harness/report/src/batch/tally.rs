@@ -380,11 +380,15 @@ impl CampaignTally {
 
 /// Returns the explanation of the kind of violation at `index`. It begins with the sentence that states that kind.
 fn explain_kind(report: &RunReport, verdict: &Verdict, index: usize) -> String {
-    let Some(found) = verdict.kinds.get(index).filter(|_| verdict.judgement == Judgement::Violated) else {
+    let Some(found) = verdict.kinds.get(index) else {
         return verdict.explanation.join("\n");
     };
+    if verdict.judgement != Judgement::Violated {
+        return verdict.explanation.join("\n");
+    }
     let paragraphs = if explains_each_kind(verdict) { verdict.kinds.len() } else { 1 };
-    let Some(own) = verdict.explanation.get(index).filter(|_| index < paragraphs) else {
+    let own = if index < paragraphs { verdict.explanation.get(index) } else { None };
+    let Some(own) = own else {
         let count = crate::counted(found.count, "violation");
         return format!("The run had {count} of this kind. Its report explains `{}`.", verdict.kinds[0].kind);
     };

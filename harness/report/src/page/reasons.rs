@@ -28,7 +28,8 @@ pub(super) fn puts_of(operations: &[PageOperation], shown: &[usize]) -> BTreeMap
             is_same && PUTS.contains(&other.f.as_str()) && other.outcome != Outcome::Fail
         };
         let mut found = (0..operations.len()).filter(|at| is_matching_put(&operations[*at]));
-        found.next().filter(|_| found.next().is_none()).map(|put| (take, put))
+        let put = found.next()?;
+        found.next().is_none().then_some((take, put))
     };
     shown.iter().copied().filter(is_take).filter_map(put_of).collect()
 }
@@ -82,7 +83,10 @@ pub(super) fn element_arrows(
 /// Whether a collection read contains the element. Returns `None` if the operation is not a
 /// successful collection read.
 fn has_element(read: &PageOperation, element: &str) -> Option<bool> {
-    let all = read.value.as_deref().filter(|_| is_ok(read))?;
+    let all = read.value.as_deref()?;
+    if !is_ok(read) {
+        return None;
+    }
     let inner = all.trim_start_matches('#').strip_prefix(['[', '{', '('])?.strip_suffix([']', '}', ')'])?;
     let is_separator = |letter: char| letter == ',' || letter.is_whitespace();
     Some(inner.split(is_separator).any(|one| one == element))

@@ -132,7 +132,7 @@ impl Samples {
         let chart = |name, unit, lines| Chart { name, unit, times: None, lines, is_per_node: false };
         // A single state means that no node diverges.
         let divergent_states =
-            |sample: &Sample| sample.states.map(|states| states - 1).filter(|_| sample.differing.is_none());
+            |sample: &Sample| if sample.differing.is_none() { sample.states.map(|states| states - 1) } else { None };
         let mut charts = vec![
             chart("Keys whose replicas differ (estimate)", "", line(|sample| sample.differing)),
             chart("Divergent node states (0 means that all nodes are equal)", "", line(divergent_states)),

@@ -64,7 +64,11 @@ pub(super) fn render_states(page: &Page<'_>, model: &str) -> Html {
     rows.retain(|(_, periods)| periods.iter().any(|period| period.state.is_some()));
     let omitted = rows.len().saturating_sub(NODES_MAX);
     let wrong = rows.iter().position(|(node, _)| Some(node) == onset.node.as_ref());
-    wrong.filter(|wrong| *wrong >= NODES_MAX).inspect(|wrong| rows.swap(*wrong, NODES_MAX - 1));
+    if let Some(wrong) = wrong
+        && wrong >= NODES_MAX
+    {
+        rows.swap(wrong, NODES_MAX - 1);
+    }
     rows.truncate(NODES_MAX);
 
     let changes = operations.into_iter().filter(|it| it.f != "read" && it.outcome != Outcome::Fail).collect();
@@ -235,7 +239,7 @@ impl<'a> Diagram<'a> {
 }
 
 fn describe_change(change: &PageOperation) -> String {
-    let value = change.value.as_ref().filter(|_| change.f != "delete").map(|value| format!(" {value}"));
+    let value = if change.f == "delete" { None } else { change.value.as_ref().map(|value| format!(" {value}")) };
     let via = change.node.as_ref().map(|node| format!(" via {node}"));
     let doubt = if change.outcome == Outcome::Ok { "" } else { "?" };
     format!("{}{}{doubt}{}", change.f, value.unwrap_or_default(), via.unwrap_or_default())

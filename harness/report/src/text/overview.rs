@@ -51,9 +51,9 @@ impl Layout {
         let concerns_pass = |effect| matches!(effect, RuleEffect::Exempts | RuleEffect::RefusesPass);
         let rules = report.rules.iter().filter(|rule| !(has_violation && concerns_pass(rule.effect)));
         remarks.extend(rules.map(|rule| format!("rule: {rule}")));
-        remarks.extend(
-            report.notes.iter().filter(|_| !has_violation).map(|it| format!("note: {}", report.roles.label(it))),
-        );
+        if !has_violation {
+            remarks.extend(report.notes.iter().map(|it| format!("note: {}", report.roles.label(it))));
+        }
         remarks.extend((has_violation && report.overloaded).then(|| "note: the machine was overloaded".to_owned()));
         remarks.extend(report.interrupted.then(|| super::INTERRUPTED_NOTE.to_owned()));
         text.line("");
@@ -133,7 +133,10 @@ impl ReportWriter {
         let staleness = report.results().any_staleness();
         let has_stale_reads =
             staleness.as_ref().is_some_and(|it| it.figures.as_ref().is_ok_and(|it| it.reads().stale > 0));
-        if let Some(staleness) = staleness.filter(|_| has_stale_reads && !has_violation) {
+        if let Some(staleness) = staleness
+            && has_stale_reads
+            && !has_violation
+        {
             parts.extend(staleness::summary(&staleness).first().map(|(name, value)| format!("; {name}: {value}")));
         }
         if report.operations.is_empty() {
@@ -178,7 +181,9 @@ impl ReportWriter {
             self.add_section("Problems");
             self.item(&report.roles.label(&abridged(first)));
             let has_exit = first.kind == ProblemKind::NodeDied && !report.faults.is_empty();
-            report.onset_of(RESTARTS).filter(|_| has_exit).inspect(|it| self.item(&it.describe_faults(&report.faults)));
+            if has_exit && let Some(onset) = report.onset_of(RESTARTS) {
+                self.item(&onset.describe_faults(&report.faults));
+            }
             for problem in further.iter().take(FURTHER_MAX) {
                 let sentence = problem.message.lines().next().unwrap_or_default();
                 self.item(&report.roles.label(sentence.trim_end_matches("; from its log:")));
@@ -217,12 +222,19 @@ impl ReportWriter {
         for JudgedVerdict { verdict, .. } in further.iter().filter(|it| it.outcome != Outcome::AsExpected) {
             // Only the first sentence of some explanations is complete without the others.
             let sentence = match verdict.judgement {
-                Judgement::Violated => verdict.explanation.first().filter(|_| explains_each_kind(verdict)),
+                Judgement::Violated => {
+                    if explains_each_kind(verdict) {
+                        verdict.explanation.first()
+                    } else {
+                        None
+                    }
+                }
                 Judgement::Unknown => verdict.explanation.last(),
                 Judgement::Holds => None,
             };
-            if let Some(sentence) =
-                sentence.filter(|_| stated.len() <= FURTHER_MAX && !stated.contains(&&verdict.explanation))
+            if let Some(sentence) = sentence
+                && stated.len() <= FURTHER_MAX
+                && !stated.contains(&&verdict.explanation)
             {
                 self.line(&format!("{}: {}", verdict.checker, sentence.lines().next().unwrap_or_default()));
                 stated.push(&verdict.explanation);

@@ -55,8 +55,9 @@ impl Table {
             } else {
                 lines.push(layout.wrap(row.trim_end()));
                 let is_heading = number == 0;
-                let below = paragraphs.iter().filter(|_| !is_heading);
-                lines.extend(below.map(|paragraph| layout.wrap(&format!("{PROSE_INDENT}{paragraph}"))));
+                if !is_heading {
+                    lines.extend(paragraphs.iter().map(|paragraph| layout.wrap(&format!("{PROSE_INDENT}{paragraph}"))));
+                }
             }
         }
         lines.iter().map(|line| format!("{}\n", line.trim_end())).collect()

@@ -104,7 +104,10 @@ fn fill(
 }
 
 fn distance(violation: &Violation, entry: &LogEntry) -> Distance {
-    let time = entry.time.filter(|_| !entry.violation)?;
+    let time = entry.time?;
+    if entry.violation {
+        return None;
+    }
     let [nanoseconds, just_before] = [time, time.saturating_sub(1)].map(|time| violation.distance(time..=time));
 
     // A burst of lines has a single time, so the line numbers decide which part of it is nearest.

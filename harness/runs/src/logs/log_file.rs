@@ -42,7 +42,8 @@ impl LogFile {
             let name = entry.file_name().to_string_lossy().strip_suffix(".log")?.to_owned();
             let path = entry.path();
             let is_empty = path.metadata().ok().filter(fs::Metadata::is_file)?.len() == 0;
-            let origin = origin.filter(|_| is_simulated || has_usable_times(run, &path));
+            let has_times = origin.is_some() && (is_simulated || has_usable_times(run, &path));
+            let origin = if has_times { origin } else { None };
             Some(LogFile { name, is_empty, path, origin, is_simulated })
         };
         let mut logs: Vec<LogFile> = entries.iter().filter_map(describe).collect();

@@ -69,10 +69,10 @@ impl LogFilter {
 
     fn includes(&self, entry: &LogEntry) -> bool {
         let matches = || self.pattern.as_ref().is_none_or(|pattern| pattern.is_match(&entry.text));
-        match entry.time.filter(|_| entry.violation) {
-            Some(time) => self.is_in_range(time),
+        match entry.time {
+            Some(time) if entry.violation => self.is_in_range(time),
             None if entry.violation => self.includes_time(None, None),
-            None => {
+            _ => {
                 self.includes_time(entry.time, None)
                     && self.includes_source(&entry.source, entry.role.as_deref())
                     && matches()
@@ -198,7 +198,10 @@ impl<'a> MergedLog<'a> {
     fn select_fault(&self, step: FaultStep) -> Option<LogEntry> {
         let report = self.faults.get(&step.fault);
         // A fault that is active near the violation matters however long ago it was injected.
-        let end = report.filter(|_| step.step == "inject").map(|fault| fault.to.map_or(i64::MAX, |to| to as i64));
+        let end = match report {
+            Some(fault) if step.step == "inject" => Some(fault.to.map_or(i64::MAX, |to| to as i64)),
+            _ => None,
+        };
         Some(fault_entry(step, report, &self.roles)).filter(|entry| self.filter.includes_time(entry.time, end))
     }
 }

@@ -100,11 +100,15 @@ impl DiskFilesystem {
         watched.iter().try_for_each(|(interceptor, described)| described.before(interceptor))?;
         let result = execute()?;
 
-        ino.inspect(|&ino| self.names.set_previous(ino, operation));
+        if let Some(ino) = ino {
+            self.names.set_previous(ino, operation);
+        }
         if let Operand::Renamed(from, to) = operand {
             // An exchange moves two inodes.
             for entry in [from, to] {
-                find(entry).inspect(|&ino| self.names.set_name(ino, entry));
+                if let Some(ino) = find(entry) {
+                    self.names.set_name(ino, entry);
+                }
             }
         }
         if let Some((interceptor, described)) = watched {
@@ -243,7 +247,7 @@ impl Filesystem for DiskFilesystem {
     fn setattr(&self, _: &Request, ino: INodeNo, changes: SetAttr, _: Option<FileHandle>, _: bool, reply: ReplyAttr) {
         let SetAttr { mode, uid, gid, size, atime, mtime, .. } = changes;
         // A truncation updates the modification time by itself.
-        let mtime = mtime.filter(|_| size.is_none());
+        let mtime = if size.is_none() { mtime } else { None };
         let truncated = size.map_or(Ok(()), |length| {
             self.change(Operation::Truncate, Operand::Inode(ino.0), |volume| volume.set_length(ino.0, length))
         });

@@ -69,7 +69,10 @@ impl Names {
     fn path(&self, mut ino: Ino, name: Option<&OsStr>) -> String {
         let all = self.lock();
         let mut parts = Vec::from_iter(name.map(OsStr::to_string_lossy));
-        while let Some(known) = all.get(&ino).filter(|_| ino != ROOT && parts.len() < DEPTH_MAX) {
+        while let Some(known) = all.get(&ino)
+            && ino != ROOT
+            && parts.len() < DEPTH_MAX
+        {
             parts.push(known.name.to_string_lossy());
             ino = known.parent;
         }

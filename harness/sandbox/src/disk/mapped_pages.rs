@@ -80,7 +80,9 @@ fn write_back_open_files(shared: &Shared, mount_point: &Path) -> io::Result<io::
 fn find_paths(tree: &Tree, inodes: &BTreeSet<Ino>, mount_point: &Path) -> BTreeMap<Ino, PathBuf> {
     let mut paths = BTreeMap::new();
     let mut directories = vec![(ROOT, mount_point.to_owned())];
-    while let Some((directory, path)) = directories.pop().filter(|_| paths.len() < inodes.len()) {
+    while let Some((directory, path)) = directories.pop()
+        && paths.len() < inodes.len()
+    {
         for (name, &ino) in tree.directory(directory).into_iter().flat_map(|directory| &directory.entries) {
             if inodes.contains(&ino) {
                 paths.insert(ino, path.join(name));

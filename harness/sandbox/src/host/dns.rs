@@ -135,7 +135,10 @@ impl Zone {
         let asker = self.addresses.owner(sender);
         let mut records = self.records(&requested, asker);
         let is_local = matches!(&records[..], [(host, _)] if *host == asker);
-        if let Some((failure, count)) = asker.filter(|_| !is_local).and_then(|asker| self.failing.get_mut(&asker)) {
+        if !is_local
+            && let Some(asker) = asker
+            && let Some((failure, count)) = self.failing.get_mut(&asker)
+        {
             *count += u64::from(requested != PROBED_NAME);
             return match failure {
                 LookupFailure::Timeout => None,

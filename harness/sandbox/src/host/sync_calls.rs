@@ -117,7 +117,10 @@ impl Server {
             Some(descriptor) => is_on_disk(call.thread(), descriptor, disk.as_deref())?,
             None => true,
         };
-        let Some(disk) = disk.filter(|_| is_affected) else { return Ok(()) };
+        let Some(disk) = disk else { return Ok(()) };
+        if !is_affected {
+            return Ok(());
+        }
         let written = disk.write_back_mapped_pages();
 
         // The call of a killed process must not sync the writes of the node's next start.

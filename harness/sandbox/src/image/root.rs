@@ -236,7 +236,14 @@ impl ImageRoot {
 
         for (source, target) in all {
             let attach = || {
-                self.create_directory(target.parent().filter(|_| source.is_file()).unwrap_or(&target))?;
+                let directory = if let Some(parent) = target.parent()
+                    && source.is_file()
+                {
+                    parent
+                } else {
+                    &target
+                };
+                self.create_directory(directory)?;
                 let mount_point: PathBuf = resolve(&self.path(), &target)?;
                 if !mount_point.exists() {
                     fs::File::create_new(&mount_point)?;

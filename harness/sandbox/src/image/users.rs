@@ -51,7 +51,7 @@ impl Image {
         self.process.user = User { uid, gid };
 
         let programs = SWITCHING_PROGRAMS.iter().filter_map(|name| self.find_program(name, None));
-        self.switching_programs = programs.filter(|_| uid != 0).collect();
+        self.switching_programs = if uid == 0 { Vec::new() } else { programs.collect() };
         Ok(())
     }
 

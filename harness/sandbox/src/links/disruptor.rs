@@ -117,7 +117,10 @@ impl Disruptor {
             }
             return false;
         }
-        let Some(before) = self.connections.remove(&ends).filter(|_| !segment.has(RST)) else { return true };
+        let Some(before) = self.connections.remove(&ends) else { return true };
+        if segment.has(RST) {
+            return true;
+        }
         let connection = self.advance(before, &segment, is_from_server);
         let passes = match connection {
             Connection::Idle | Connection::Asked if is_from_server && segment.has(FIN) => return true,

@@ -121,7 +121,10 @@ impl BadLinks {
     fn probe_mtu(&self, fault: &str, blocked: &BTreeSet<Pair>) -> Result<(), LinkError> {
         let is_unproven = || self.emulator.mtu(fault).is_some_and(|mtu| !mtu.has_dropped());
         let open = self.active[fault].pairs.iter().find(|pair| !blocked.contains(pair));
-        let Some(&(from, to)) = open.filter(|_| is_unproven()) else { return Ok(()) };
+        let Some(&(from, to)) = open else { return Ok(()) };
+        if !is_unproven() {
+            return Ok(());
+        }
         let send =
             || self.network.socket_at(from, 0)?.send_to(&mtu::PROBE, (self.network.address_of(to), DISCARD_PORT));
         send().map_err(|error| LinkError::Probe(error.to_string()))?;

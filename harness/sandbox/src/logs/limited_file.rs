@@ -121,7 +121,10 @@ impl LimitedFile {
             self.file.set_len(self.head_end)?;
         }
         self.file.write_all(&self.after_head(&(0..u64::MAX)))?;
-        self.error.take().filter(|_| self.has_gaps()).map_or(Ok(()), Err)
+        match self.error.take() {
+            Some(error) if self.has_gaps() => Err(error),
+            _ => Ok(()),
+        }
     }
 
     fn shorten_tail(&mut self) {

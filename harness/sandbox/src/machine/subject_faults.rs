@@ -25,7 +25,10 @@ impl Machine {
         let Some(operator) = &self.operator else { return Some(Err(format!("{NEEDS_SUBJECT}."))) };
         let command = operator.run_fault_command(node, name, step)?;
         // A run that ends early still heals its faults.
-        let Some(mut stop) = self.stop.clone().filter(|_| step == Step::Inject) else { return Some(command.await) };
+        let Some(mut stop) = self.stop.clone() else { return Some(command.await) };
+        if step != Step::Inject {
+            return Some(command.await);
+        }
         Some(tokio::select! {
             result = command => result,
             () = until_ended_early(&mut stop) => Err("the run ended before the command did.".to_owned()),

@@ -56,7 +56,9 @@ impl TrafficWatch {
     fn updated(&self) -> MutexGuard<'_, State> {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let flags = state.sockets.as_ref().map(|sockets| sockets.each_ref().map(discard_packets));
-        if let Some([attempt, exchange, refusal]) = flags.filter(|_| state.harness_requests == 0) {
+        if let Some([attempt, exchange, refusal]) = flags
+            && state.harness_requests == 0
+        {
             state.seen.attempt |= attempt;
             state.seen.exchange |= exchange;
             state.seen.refusal |= refusal;

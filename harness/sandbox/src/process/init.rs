@@ -66,7 +66,7 @@ impl Step {
 
 /// Does the work of a node's init if this process is one, and then does not return.
 pub(crate) fn resume() {
-    let step = std::env::var(STEP_VARIABLE).ok().filter(|_| std::process::id() == 1);
+    let step = if std::process::id() == 1 { std::env::var(STEP_VARIABLE).ok() } else { None };
     let Some(step) = step.and_then(|text| serde_json::from_str::<Step>(&text).ok()) else { return };
 
     let result = io::stdin().as_fd().try_clone_to_owned().map(UnixStream::from).and_then(|harness| {

@@ -63,7 +63,7 @@ impl Shared {
         let was_stopped = shutdown_start.is_some() && status.signal() == Some(self.place.stop_signal_of(node) as i32);
         let namespace = slot.running.as_mut().and_then(|running| running.namespace.take());
         let orphans = namespace.map_or_else(|| exits::reap_orphans(pid), PidNamespace::finish);
-        let status = orphans.into_iter().filter(|_| was_stopped).find(has_crashed).unwrap_or(status);
+        let status = if was_stopped { orphans.into_iter().find(has_crashed).unwrap_or(status) } else { status };
         let classified = LazyCell::new(|| {
             let output = log::read_range(&log, log_range.clone());
             let output = CrashLog::new(&output);
@@ -92,7 +92,10 @@ impl Shared {
         let is_allowed = may_end && (self.place.may_abort() || status.code().is_some_and(|code| code != PANICKED));
         let mut is_expected = is_as_requested || is_allowed;
 
-        if let Some(supervisor) = slot.supervisor.as_mut().filter(|_| !is_expected && launch_failure.is_none()) {
+        if let Some(supervisor) = slot.supervisor.as_mut()
+            && !is_expected
+            && launch_failure.is_none()
+        {
             let is_fatal = is_fatal_signal(&status.to_string(), || &last_output);
             is_expected = supervisor.covers(status, &classified, is_fatal, follows_other_role);
             slot.circumstances.crash.take_if(|_| is_expected);

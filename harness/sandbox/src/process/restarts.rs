@@ -273,7 +273,7 @@ impl Nodes {
     /// Starts the successor of the process with the number `start` after the delay, if it is still due then.
     pub(super) fn restart_after_delay(&self, node: NodeId, start: u64) {
         let pending =
-            self.with_supervisor(node, |it| it.last_exit.clone().filter(|_| it.is_waiting).zip(Some(it.delay)));
+            self.with_supervisor(node, |it| if it.is_waiting { Some((it.last_exit.clone()?, it.delay)) } else { None });
         let Some((exit, delay)) = pending.flatten() else { return };
         std::thread::sleep(delay);
 

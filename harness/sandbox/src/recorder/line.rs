@@ -112,6 +112,6 @@ fn first_key(record: &Record) -> Option<&str> {
 }
 
 fn is_read_only_transaction(record: &Record) -> bool {
-    let steps = record.value.as_list().filter(|_| record.f.as_ref() == "txn");
+    let steps = if record.f.as_ref() == "txn" { record.value.as_list() } else { None };
     steps.is_some_and(|steps| steps.iter().filter_map(|step| step.as_list()?.first()?.as_name()).all(|f| f == "r"))
 }

@@ -50,7 +50,7 @@ pub fn supervise(command: Command, job_control: bool, report: impl FnOnce(&str))
     watched.thread_block()?;
     let signals = SignalFd::with_flags(&watched, SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK)?;
 
-    let lent_terminal = terminal.as_ref().filter(|_| job_control);
+    let lent_terminal = if job_control { terminal.as_ref() } else { None };
     let mut supervisor = Supervisor { init, signals, original_mask, lent_terminal, has_seen_ctrl_c: false };
     let code = supervisor.run(command, report)?;
     // The command may have exited before this process read the same signal.

@@ -73,7 +73,10 @@ impl Events {
 
     /// Ends the current event. Returns false if the receiver has disconnected.
     pub(crate) fn end(&mut self, buffer: &[u8]) -> bool {
-        let Some(last) = self.chunk.last_mut().filter(|_| self.begin <= buffer.len()) else { return true };
+        let Some(last) = self.chunk.last_mut() else { return true };
+        if self.begin > buffer.len() {
+            return true;
+        }
         let hash = blake3::hash(&buffer[self.begin..]);
         last.digest = u64::from_le_bytes(hash.as_bytes()[..8].try_into().expect("eight bytes"));
         self.begin = usize::MAX;

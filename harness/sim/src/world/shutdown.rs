@@ -61,7 +61,10 @@ impl World {
     pub(crate) fn poll_shutdown(&mut self, id: NodeId, starts: u64) {
         let now = self.now();
         let node = &mut *self.nodes[node_index(id)];
-        let Some(leaving) = node.leaving.as_mut().filter(|_| node.starts == starts) else { return };
+        let Some(leaving) = node.leaving.as_mut() else { return };
+        if node.starts != starts {
+            return;
+        }
         let synced = node.unreleased.is_empty() && node.disk.is_durable(node.disk.last());
         if leaving.exit_at.is_none() && (node.open_requests.is_empty() || leaving.until <= now) {
             leaving.exit_at = Some(now + ACKNOWLEDGED_WITHIN);

@@ -263,7 +263,7 @@ impl World {
         }
 
         // If the datagram was duplicated, only the earlier copy is delivered.
-        let delay = delays.into_iter().flatten().min().filter(|_| !lost);
+        let delay = if lost { None } else { delays.into_iter().flatten().min() };
         let Some(delay) = delay else {
             return self.hash.trace(|trace| trace.dropped(now, &frame, DropReason::Lost));
         };

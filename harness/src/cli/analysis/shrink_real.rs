@@ -109,7 +109,7 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
     let workers = &Arc::new(Workers::new(args.jobs.clusters_max()).throttled(args.jobs == Jobs::Auto));
     let on_accepted = |plan: &Plan, tried: u64| progress.kept(plan, tried);
     let budget = args.budget.unwrap_or(REAL_BUDGET);
-    let original = FailedRun::load(&target.plan_dir).filter(|_| target.real);
+    let original = if target.real { FailedRun::load(&target.plan_dir) } else { None };
     let ended = original.as_ref().and_then(|run| Some(run.report().phases.last()?.to));
     let run_time = Duration::from_nanos(ended.unwrap_or(0));
     let anomaly = &target.anomaly;
@@ -129,8 +129,8 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
         progress: &progress,
         on_accepted: &on_accepted,
     };
-    let any_kind = with_any_kind(anomaly).filter(|_| args.kind.is_none());
-    let by_keys = original.as_ref().filter(|_| target.plan.can_be_simulated().is_err());
+    let any_kind = if args.kind.is_none() { with_any_kind(anomaly) } else { None };
+    let by_keys = if target.plan.can_be_simulated().is_err() { original.as_ref() } else { None };
     // A scenario that fails spends most of its time at the deadline.
     let scenario_time = run_time.min(Duration::from_millis(target.plan.phases.converge_within_ms)).min(budget / 4);
     // A search of the entire plan needs time for at least one run. Otherwise the keys get that time too.
@@ -152,11 +152,13 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
 
     let mut shown = anomalies_of(&report, &Facts::default()).into_iter().map(|found| found.anomaly);
     let other_kind = shown.find(|other| any_kind.is_some() && with_any_kind(other) == any_kind);
-    let Some(other) = other_kind.filter(|_| !anomaly.is_found_in(&report, &Facts::default())) else {
-        return report_result(args, target, &directory, &report, found);
-    };
-    found.notes.push(format!("The result shows `{other}` instead of `{anomaly}`. To keep the kind, use --kind."));
-    report_result(args, &ShrinkTarget { anomaly: other, ..target.clone() }, &directory, &report, found)
+    if let Some(other) = other_kind
+        && !anomaly.is_found_in(&report, &Facts::default())
+    {
+        found.notes.push(format!("The result shows `{other}` instead of `{anomaly}`. To keep the kind, use --kind."));
+        return report_result(args, &ShrinkTarget { anomaly: other, ..target.clone() }, &directory, &report, found);
+    }
+    report_result(args, target, &directory, &report, found)
 }
 
 /// Returns an anomaly that matches every violation of `convergence`, if `anomaly` is one. Replicas that resolve a

@@ -176,7 +176,9 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
 
     let mut models = (plan.is_none() || !args.model.is_empty()).then(|| expectations(args, &case, plan.as_ref()));
     let bounds_staleness = args.model.is_empty() && args.models.options().staleness_ms_max.is_some();
-    if let Some(expect) = models.as_mut().or(plan.as_mut().map(|plan| &mut plan.expect)).filter(|_| bounds_staleness) {
+    if let Some(expect) = models.as_mut().or(plan.as_mut().map(|plan| &mut plan.expect))
+        && bounds_staleness
+    {
         expect.entry(STALENESS.to_owned()).or_insert(Expectation::Holds);
     }
     models.iter().try_for_each(validate)?;
@@ -197,7 +199,7 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
     let request = Request { models: models.as_ref(), options: Some(&options), omits_statistics: true };
     let mut report = judge(plan.as_ref(), record, request);
     if let Some(stored) = stored {
-        report.staleness = stored.staleness.filter(|_| models.is_none() && !bounds_staleness);
+        report.staleness = if models.is_some() || bounds_staleness { None } else { stored.staleness };
         report.rules.extend(
             stored
                 .rules
@@ -218,11 +220,15 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
         let verdicts = Vec::from_iter(verdicts.into_iter().map(|judged| judged.verdict.clone()));
         strongest::draw(svg, &case, &args.models.options(), &verdicts).map_err(RunError::Diagram)?;
     }
-    let violating_keys = plan.as_ref().filter(|_| args.list_keys).map(|plan| {
+    let violating_keys = if args.list_keys
+        && let Some(plan) = &plan
+    {
         let record = RunRecord::new(Some(Ok(&case)), &records, RunOutcome::default());
         let violated = report.verdicts.iter().map(|it| &it.verdict).filter(|it| it.judgement == Judgement::Violated);
-        violated.flat_map(|verdict| violating_keys(plan, &record, verdict, &options(&verdict.checker))).collect()
-    });
+        Some(violated.flat_map(|verdict| violating_keys(plan, &record, verdict, &options(&verdict.checker))).collect())
+    } else {
+        None
+    };
 
     Ok(CheckResult {
         path: path.display().to_string(),

@@ -254,7 +254,9 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
         let files = Files { input: &input, format: loaded.format };
         run_evidence::apply(args, Some(files), &mut verdicts, lattice.as_mut());
         let checked: Vec<String> = verdicts.iter().map(|verdict| verdict.checker.clone()).collect();
-        loaded.notes.extend(input.test_settings.note(&checked).filter(|_| args.model.is_empty()));
+        if args.model.is_empty() {
+            loaded.notes.extend(input.test_settings.note(&checked));
+        }
         let result = CheckResult::new(args, &input, loaded.format, loaded.notes, verdicts).with_orders(linearizations);
         return Ok(Finished::Checked(Box::new(CheckResult { lattice, ..result })));
     }

@@ -113,7 +113,9 @@ fn resolve_history_file(path: &Path) -> Result<PathBuf, String> {
         format!("{}: Hearsay does not read Jepsen's binary format\nhelp: {help}", binary.display())
     };
 
-    if let Some(history) = path.parent().filter(|_| path.ends_with("results.edn")).and_then(find) {
+    if path.ends_with("results.edn")
+        && let Some(history) = path.parent().and_then(find)
+    {
         return Err(format!(
             "{}: this file has Jepsen's verdict, not a history\nhelp: check {} instead",
             path.display(),

@@ -103,7 +103,8 @@ pub(crate) fn run(args: &InspectArgs) -> ExitCode {
         inspection.add_operations(recording, &input, args).map_err(|error| input.error(&error))
     });
     // A partial reading is the starting point for correcting an error.
-    if let Some(path) = args.save_reading.as_deref().filter(|_| !description.formats.is_empty())
+    if let Some(path) = args.save_reading.as_deref()
+        && !description.formats.is_empty()
         && let Err(error) = reading::save(&description.reading, path)
     {
         return report_usage_error(&error);

@@ -106,12 +106,12 @@ fn options(json: &str) -> Result<Value, String> {
 
 /// Replaces the values in `base` that `changes` sets, at any depth.
 fn overlay(base: &mut Value, changes: &Value) {
-    match changes.as_object().filter(|_| base.is_object()) {
-        Some(changes) => {
+    match changes.as_object() {
+        Some(changes) if base.is_object() => {
             for (name, value) in changes {
                 overlay(&mut base[name], value);
             }
         }
-        None => *base = changes.clone(),
+        _ => *base = changes.clone(),
     }
 }

@@ -44,8 +44,10 @@ impl Traces {
     fn find(Files { input, format }: Files<'_>) -> Traces {
         let mut traces = Traces::default();
         let version_field = format!("\"{}\"", ReportedVersions::FIELD);
-        let texts = input.texts().filter(|_| matches!(format, None | Some(Format::Json)));
-        for line in texts.flat_map(|text| text.lines().map_while(Result::ok)) {
+        if !matches!(format, None | Some(Format::Json)) {
+            return traces;
+        }
+        for line in input.texts().flat_map(|text| text.lines().map_while(Result::ok)) {
             traces.has_versions |= line.contains(&version_field);
             traces.has_siblings |= line.contains(SIBLINGS_MARKER);
             // In other formats, a process is a session by definition.

@@ -300,9 +300,12 @@ fn describe_evidence(model: &Measured) -> String {
 fn counterexamples<'m>(args: &PromisesArgs, models: &'m [Measured]) -> Result<BTreeMap<&'m str, String>, String> {
     let mut directories: BTreeMap<&str, String> = BTreeMap::new();
     for model in models.iter().rev() {
-        let Some(example) = model.example.as_ref().filter(|_| !directories.contains_key(model.promise.model)) else {
+        let Some(example) = model.example.as_ref() else {
             continue;
         };
+        if directories.contains_key(model.promise.model) {
+            continue;
+        }
         let jobs = crate::cli::cores();
         let until = Instant::now().checked_add(args.budget);
         let plan = shrink(example, jobs, Budget { until, processor: None, trials_max: u64::MAX });

@@ -161,7 +161,7 @@ fn choose(args: &RunArgs) -> Result<Vec<Chosen>, String> {
 fn open_outputs(args: &RunArgs, paths: &OutputPaths, chosen: &[Chosen]) -> Result<Outputs, BatchError> {
     let shard = args.batch.shard;
     let outputs = Outputs::open(paths, args.json, shard.is_some())?;
-    let seeds = args.seed.filter(|_| args.runs_max().is_some()).map(|first| args.describe_all_seeds(first));
+    let seeds = if args.runs_max().is_some() { args.seed.map(|first| args.describe_all_seeds(first)) } else { None };
     let create = |directory| ResultsFile::begin(directory, shard, seeds, chosen, args.plan.as_deref());
     Ok(outputs.with_results(args.batch.results.as_deref().map(create).transpose()?))
 }

@@ -45,7 +45,7 @@ impl RunArgs {
         option("--store", Some(self.store.as_os_str().to_owned()));
 
         // Pass these only if they differ from the default, because `--sim` rejects both.
-        let firewall = self.firewall.to_possible_value().filter(|_| self.firewall != FirewallKind::default());
+        let firewall = if self.firewall == FirewallKind::default() { None } else { self.firewall.to_possible_value() };
         option("--firewall", firewall.map(|value| value.get_name().into()));
         option("--disks", (self.disks != DiskKind::default()).then(|| self.disks.to_string().into()));
 

@@ -53,9 +53,12 @@ fn validate(arguments: &str) -> Result<(), String> {
     let names: Vec<String> = args.campaign.iter().chain(&args.more).filter_map(locate).collect();
     let chosen = choose_all(&names, Variation::new(&args.set, &args.matrix, args.swarm));
 
-    let mut simulated =
-        chosen.map_err(|error| error.to_string())?.into_iter().filter_map(|it| it.campaign).filter(|_| args.sim);
-    simulated.try_for_each(|campaign| super::check_simulated(&args.plan_of(&campaign, 1)))
+    let chosen = chosen.map_err(|error| error.to_string())?;
+    if !args.sim {
+        return Ok(());
+    }
+    let mut campaigns = chosen.into_iter().filter_map(|it| it.campaign);
+    campaigns.try_for_each(|campaign| super::check_simulated(&args.plan_of(&campaign, 1)))
 }
 
 #[test]

@@ -132,7 +132,7 @@ fn load_plan(args: &RunArgs, is_outside_sandbox: bool) -> Result<Plan, String> {
     }
     let mut plan = args.plan_of(&campaign, args.seed.unwrap_or_else(random_seed));
     hearsay_plan::add_standard_preload(&mut plan, &campaign, name);
-    plan.calibration = Calibration::of(name, &args.set).filter(|_| !args.swarm);
+    plan.calibration = if args.swarm { None } else { Calibration::of(name, &args.set) };
     Ok(plan)
 }
 

@@ -198,7 +198,9 @@ fn run_many(args: &RunArgs, name: &str, campaign: &Campaign, first: u64) -> Exit
     let heartbeat = Heartbeat::new(name);
     let mut recorder = args.recorder();
     let on_run = |progress: &Progress| {
-        if let Some(line) = progress.failure.as_ref().filter(|_| !args.json) {
+        if let Some(line) = progress.failure.as_ref()
+            && !args.json
+        {
             bar.suspend(|| announce_wrapped(line));
         }
         let rate = progress.runs as f64 / progress.elapsed.as_secs_f64().max(1e-3);

@@ -94,7 +94,9 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
     let is_selected = |number: u8| args.claims.is_empty() || args.claims.contains(&number);
     let mut diagrams = Vec::new();
     for claim in CLAIMS.iter().filter(|claim| is_selected(claim.number)) {
-        if let Some(path) = options.svg.as_mut().filter(|_| [14, 19].contains(&claim.number)) {
+        if let Some(path) = options.svg.as_mut()
+            && [14, 19].contains(&claim.number)
+        {
             if !diagrams.is_empty() {
                 let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
                 path.set_file_name(format!("{stem}-{}.svg", claim.number));
@@ -129,8 +131,10 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
         }
     }
 
-    for path in diagrams.iter().filter(|_| !args.json) {
-        print(&format!("diagram: {}\n", path.display()));
+    if !args.json {
+        for path in diagrams.iter() {
+            print(&format!("diagram: {}\n", path.display()));
+        }
     }
     ExitCode::from(if all_agree { Outcome::AsExpected } else { Outcome::Violation }.exit_code())
 }

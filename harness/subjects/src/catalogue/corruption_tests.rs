@@ -33,7 +33,10 @@ impl Session for Damaging {
             let answer = self.connection.ask(node, request).await;
             let Answer::Ok(result) = &answer else { return answer };
             let damaged = (self.damage)(request, result.clone());
-            damaged.filter(|_| !self.is_done.swap(true, Ordering::Relaxed)).unwrap_or(answer)
+            match damaged {
+                Some(damaged) if !self.is_done.swap(true, Ordering::Relaxed) => damaged,
+                _ => answer,
+            }
         }
         .boxed()
     }
@@ -69,7 +72,10 @@ fn replace_value(request: &Request, mut result: Value, replacement: Value) -> Op
 
     let reads_values =
         request.data == "queue" && request.f != "enqueue" || request.is_read() && request.f != "revision";
-    *last(&mut result).filter(|_| reads_values)? = replacement;
+    if !reads_values {
+        return None;
+    }
+    *last(&mut result)? = replacement;
     Some(Answer::Ok(result))
 }
 

@@ -159,7 +159,9 @@ impl ClientFactory {
         let mut session = self.rules.enforce(padded(session, self.workload.load().value_bytes));
         if self.workload.data_type() == Some(DataType::Log) {
             let log = LogSession::new(session, self.logs.clone(), self.workload.name() == "maelstrom");
-            if let Some(first) = operations.front().filter(|_| is_final_reader) {
+            if let Some(first) = operations.front()
+                && is_final_reader
+            {
                 let poll = Request::of(first.action.clone(), &self.workload);
                 return SubjectClient::FinalPolls(Box::new(FinalPoller::new(log, poll, first.node, slot.0)));
             }

@@ -99,7 +99,7 @@ impl Connection for Nats {
         let stream = nats.unless_broken(nats.call_api("STREAM.INFO", &json!({}))).await?.ok()?;
         let is_leader = stream["config"]["num_replicas"] == 1 && endpoints.initial_members() == 1
             || stream["cluster"]["leader"] == nats.client.server_info().server_name;
-        stream["state"]["last_seq"].as_u64().filter(|_| is_leader)
+        if is_leader { stream["state"]["last_seq"].as_u64() } else { None }
     }
 }
 
@@ -182,7 +182,7 @@ impl Nats {
         }
         let message = &response["message"];
         // Servers before 2.9 ignore `next_by_subj`, and can return a message of another log.
-        let sequence = message["seq"].as_u64().filter(|_| message["subject"] == query["next_by_subj"]);
+        let sequence = if message["subject"] == query["next_by_subj"] { message["seq"].as_u64() } else { None };
         let sequence = sequence.ok_or_else(|| failed(format!("unexpected response: {response}")))?;
 
         // The server omits empty data.

@@ -86,8 +86,10 @@ struct ProgramClient {
 impl ProgramClient {
     async fn answer(&mut self, node: NodeId, request: &Request) -> Answer {
         let levels = &self.program.subject.levels;
-        let read_level = request.step_level.filter(|_| request.is_read()).or(levels.read_level());
-        let write_level = request.step_level.filter(|_| !request.is_read()).or(levels.write_level());
+        let read_level =
+            if request.is_read() { request.step_level.or(levels.read_level()) } else { levels.read_level() };
+        let write_level =
+            if request.is_read() { levels.write_level() } else { request.step_level.or(levels.write_level()) };
         let named_level = if request.is_read() { read_level } else { write_level };
         let mut line = json!({
             "client": self.number,
@@ -114,7 +116,9 @@ impl ProgramClient {
         if let Some(isolation) = self.program.endpoints.isolation() {
             line["isolation"] = isolation.into();
         }
-        if let Some(rows) = self.program.endpoints.page_rows().filter(|_| request.f == "scan") {
+        if let Some(rows) = self.program.endpoints.page_rows()
+            && request.f == "scan"
+        {
             line["page_rows"] = rows.into();
         }
         if let Some(lease) = self.program.endpoints.lease() {

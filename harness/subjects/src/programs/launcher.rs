@@ -154,7 +154,8 @@ impl Launcher {
 
         let has_failed =
             matches!(ending, Ending::Exited(1..)) || tests.as_ref().is_some_and(|it| !it.failed.is_empty());
-        match disturbance.filter(|_| has_failed).and_then(|describe| describe()) {
+        let reason = if has_failed { disturbance.and_then(|describe| describe()) } else { None };
+        match reason {
             Some(reason) => program.record_results(Ending::Error(reason), None, time, &output),
             None => program.record_results(ending, tests, time, &output),
         }
@@ -172,7 +173,10 @@ impl Launcher {
             if let Some((node, _)) = processes.into_iter().find(|(node, pid)| nodes.pid(*node) != *pid) {
                 return Some(format!("{node} exited during the check"));
             }
-            let node = self.stored.unchecked_node().filter(|_| network.take_client_packets().refusal)?;
+            let node = self.stored.unchecked_node()?;
+            if !network.take_client_packets().refusal {
+                return None;
+            }
             Some(format!(
                 "a connection was refused, and {node} may still have been starting, because it has no `ready` check"
             ))

@@ -31,9 +31,12 @@ fn programs_of(plan: &Plan) -> Option<(&CommandSpec, &Path)> {
 
 /// Checks that the programs of a plan exist. The error is a message for the user.
 pub(crate) fn check_installed(plan: &Plan, subject: &Subject) -> Result<(), String> {
-    let Some((spec, directory)) = programs_of(plan).filter(|_| !subject.environment.contains_key("PATH")) else {
+    let Some((spec, directory)) = programs_of(plan) else {
         return Ok(());
     };
+    if subject.environment.contains_key("PATH") {
+        return Ok(());
+    }
     let subject = Subject { folder: directory.to_owned(), ..subject.clone() };
     let mut programs = spec.programs().filter_map(|command| command.first());
     programs.find(|program| !program.contains('{') && !is_installed(&subject, program)).map_or(Ok(()), |program| {
@@ -48,7 +51,10 @@ pub(crate) fn check_installed(plan: &Plan, subject: &Subject) -> Result<(), Stri
 
 /// Creates and returns the directories to which the programs of a plan write.
 pub(crate) fn create_directories(plan: &Plan, run: &RunDirectory) -> anyhow::Result<Vec<PathBuf>> {
-    let paths = [run.program_histories(), output_directory(run)].into_iter().filter(|_| programs_of(plan).is_some());
+    if programs_of(plan).is_none() {
+        return Ok(Vec::new());
+    }
+    let paths = [run.program_histories(), output_directory(run)].into_iter();
     let create = |path: PathBuf| {
         let created = fs::create_dir_all(&path).and_then(|()| path.canonicalize());
         created.with_context(|| format!("could not create {}", path.display()))

@@ -85,7 +85,9 @@ impl Store {
         let mut cursor = self.process(node).cursors.get(&peer).copied().unwrap_or(0);
         let source = &self.node(peer).disk;
         let mut missing = Vec::new();
-        while let Some(write) = source.log.get(cursor).filter(|_| missing.len() < COPIES_PER_TICK) {
+        while let Some(write) = source.log.get(cursor)
+            && missing.len() < COPIES_PER_TICK
+        {
             cursor += 1;
             let is_needed = self.is_replica(node, write.cell.key) && self.node(node).disk.lacks(write);
             if is_needed && source.cells.get(&write.cell) == Some(write) {

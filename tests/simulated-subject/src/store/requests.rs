@@ -125,7 +125,9 @@ impl Store {
     /// Keeps a write whose client has given up on a paused node. The node executes it when it resumes.
     pub(crate) fn leave_in_socket(&mut self, node: NodeId, request: &Request, token: Token) {
         let paused = self.node_mut(node).process.as_mut().filter(|process| process.is_paused);
-        if let Some(process) = paused.filter(|_| is_write(request)) {
+        if let Some(process) = paused
+            && is_write(request)
+        {
             process.late_writes.push((request.clone(), token));
         }
     }

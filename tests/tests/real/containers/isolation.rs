@@ -194,7 +194,10 @@ volumes: {files: , own: }
 #[test]
 fn imported_services_share_files_and_keep_them_through_a_power_cut() {
     require!(fuse);
-    let Some(project) = Project::new().filter(|_| require_tool("docker-compose", "docker-compose")) else { return };
+    let Some(project) = Project::new() else { return };
+    if !require_tool("docker-compose", "docker-compose") {
+        return;
+    }
     let read = |name: &str| fs::read_to_string(project.0.path().join(name)).expect("the file exists");
     project.0.file("compose.yaml", SHARING);
     project.0.run(&["init", "--from", "compose.yaml"]).expect_code(0);

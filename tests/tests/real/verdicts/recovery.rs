@@ -41,8 +41,10 @@ fn limits_cover_every_process_of_a_node() {
         let limits = "limits: {memory: 60MB, disk_space: 2MB, open_files: 200, cpu: 3%, traffic: 5KB/s}";
         let rest = format!("subject: subject.yaml\nexpect: {{restarts: holds}}\n{limits}");
         let output = run(&place, &format!("{steps}wait: 5s"), &rest, "");
-        for key in ["memory", "disk_space", "open_files", "cpu", "traffic"].into_iter().filter(|_| is_wasteful) {
-            output.expect_output(&format!("`{key}` allows"));
+        if is_wasteful {
+            for key in ["memory", "disk_space", "open_files", "cpu", "traffic"] {
+                output.expect_output(&format!("`{key}` allows"));
+            }
         }
         // A delay of the machine turns the violation into `unknown`.
         assert_eq!(output.code == Some(0), !is_wasteful);

@@ -64,7 +64,7 @@ pub(super) fn faults(FailedRun { plan, report, .. }: &FailedRun) -> Vec<Event> {
         let backup = planned.fault.backup_age_ms().map(|age_ms| from.saturating_sub(age_ms * NS_PER_MS));
         events.extend(backup.map(|time| Event::at(time, Task::Backup { fault: id() })));
         events.push(Event::at(from, Task::Inject { fault: id(), target }));
-        let healed = fault.to.filter(|_| !ends_at_once(&planned.fault, plan.subject.as_ref()));
+        let healed = if ends_at_once(&planned.fault, plan.subject.as_ref()) { None } else { fault.to };
         events.extend(healed.map(|time| Event::at(time, Task::Heal { faults: vec![id()] })));
     }
     events
@@ -97,7 +97,8 @@ pub(super) fn operations(FailedRun { plan, case, .. }: &FailedRun) -> Option<Vec
         task: Task::Operation(operation),
     };
 
-    let Some(recording) = case.recording.as_ref().filter(|_| plan.subject.is_some()) else {
+    let recording = if plan.subject.is_some() { case.recording.as_ref() } else { None };
+    let Some(recording) = recording else {
         let updates = updates(plan);
         let kept =
             case.history.operations.iter().filter(|it| it.outcome != Outcome::Fail && is_of_workload(it.process.0));

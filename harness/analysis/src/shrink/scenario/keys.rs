@@ -41,7 +41,9 @@ pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> [Vec<Plan>; 2] {
         let operation =
             event.operation().filter(|it| needs_reads || it.verb == "remove" || !is_read(&it.verb, &it.action));
         let group = operation.and_then(|it| run.plan.workload.keys(&it.action).find_map(|key| groups.get(&key)));
-        group.copied().inspect(|group| by_group.entry(*group).or_default().push(event.clone()));
+        if let Some(&group) = group {
+            by_group.entry(group).or_default().push(event.clone());
+        }
     }
 
     let faults = events::faults(run);
@@ -51,8 +53,10 @@ pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> [Vec<Plan>; 2] {
         let mut plans = Vec::from_iter(
             by_group.values().filter_map(|it| scenario(run, anomaly, select(it)?, timing)).map(without_preload),
         );
-        for plan in plans.iter_mut().filter(|_| !needs_reads) {
-            share_clients(plan);
+        if !needs_reads {
+            for plan in plans.iter_mut() {
+                share_clients(plan);
+            }
         }
         plans.order_by_key(|plan| (depends_on_timing(plan), plan.steps.len()));
         plans
@@ -63,7 +67,7 @@ pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> [Vec<Plan>; 2] {
         with_faults(&Vec::from_iter(operations.iter().filter(|event| is_involved(event)).cloned()), &faults)
     };
     let until_violation = |operations: &[Event]| {
-        let last = operations.iter().rposition(is_involved).filter(|_| needs_reads);
+        let last = if needs_reads { operations.iter().rposition(is_involved) } else { None };
         with_faults(&operations[..last.map_or(operations.len(), |last| last + 1)], &faults)
     };
     let condensed = match needs_reads {

@@ -60,8 +60,10 @@ impl<'a> NamedEvents<'a> {
                 plans.extend(plan.map(without_preload));
             }
         }
-        for plan in plans.iter_mut().filter(|_| !needs_reads) {
-            share_clients(plan);
+        if !needs_reads {
+            for plan in plans.iter_mut() {
+                share_clients(plan);
+            }
         }
         plans
     }
@@ -92,8 +94,10 @@ impl<'a> NamedEvents<'a> {
                 scenario(self.run, self.anomaly, events, Timing { pause_max_ms: 8_000, awaits_agreement: false })?;
             Some(if self.onset.model == PRELOAD { plan } else { without_preload(plan) })
         };
-        let sets = self.fault_sets(&[]).into_iter().filter(|_| self.run.plan.workload.command().is_none());
-        sets.filter_map(with_faults).collect()
+        if self.run.plan.workload.command().is_some() {
+            return Vec::new();
+        }
+        self.fault_sets(&[]).into_iter().filter_map(with_faults).collect()
     }
 
     /// Returns the distinct sets of faults that may suffice, the smallest first. The faults of the onset may only reveal

@@ -112,7 +112,7 @@ impl ClientProcess {
         let ClientSettings { kind, value_bytes, read_primaries, write_primaries, .. } = self.settings;
         let step_level = self.schedule.step().and_then(|step| step.level.as_ref()?.parse().ok()).map(node_level);
         let is_read = matches!(operation.action, Action::Read { .. } | Action::Scan { .. });
-        let read_level = step_level.filter(|_| is_read).unwrap_or(self.settings.read_level);
+        let read_level = if is_read && let Some(level) = step_level { level } else { self.settings.read_level };
         let write_level = step_level.unwrap_or(self.settings.write_level);
 
         let options = WriteOptions { level: write_level, primaries: write_primaries, durable: None };

@@ -145,7 +145,10 @@ impl Schedule {
     /// Tells the pace the result of the latest operation, which shows whether the cluster serves. Only the first call
     /// for an operation counts.
     pub fn report_result(&mut self, completion: Completion<'_>, now: u64) {
-        let Some((node, started)) = self.latest.filter(|_| self.is_open) else { return };
+        let Some((node, started)) = self.latest else { return };
+        if !self.is_open {
+            return;
+        }
         self.close();
         let Some(mut pace) = self.pace.as_ref().map(|(pace, _)| pace.state()) else { return };
         let Completion { kind, key, result, error } = completion;
@@ -167,7 +170,9 @@ impl Schedule {
 
     /// Tells the pace that the latest operation has ended.
     fn close(&mut self) {
-        if let Some((pace, _)) = self.pace.as_ref().filter(|_| self.is_open) {
+        if let Some((pace, _)) = self.pace.as_ref()
+            && self.is_open
+        {
             pace.state().open_operations -= 1;
         }
         self.is_open = false;

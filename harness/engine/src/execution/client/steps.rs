@@ -35,7 +35,7 @@ pub struct StepResponse {
 impl From<&Event> for StepResponse {
     fn from(event: &Event) -> StepResponse {
         let siblings = event.error.as_deref().and_then(siblings_in);
-        let error = event.error.clone().filter(|_| siblings.is_none());
+        let error = if siblings.is_none() { event.error.clone() } else { None };
         let value = match &event.items {
             Some(Items::Numbers(numbers)) => json!(numbers),
             Some(Items::Rows(rows)) => rows.iter().map(|(key, value)| (key.clone(), json!(value))).collect(),
@@ -49,13 +49,13 @@ impl From<&Record> for StepResponse {
     fn from(record: &Record) -> StepResponse {
         let error = record.error.as_deref();
         let error = error.map(|error| error.as_name().map_or_else(|| export::json(error), str::to_owned));
-        let siblings = error.as_deref().filter(|_| record.kind == EventType::Ok).and_then(siblings_in);
+        let siblings = if record.kind == EventType::Ok { error.as_deref().and_then(siblings_in) } else { None };
         let function = record.f.as_ref().to_owned();
         let value = serde_json::from_str(&export::json(&record.value)).unwrap_or_default();
         StepResponse {
             kind: record.kind,
             function,
-            error: error.filter(|_| siblings.is_none()),
+            error: if siblings.is_none() { error } else { None },
             value: siblings.unwrap_or(value),
         }
     }

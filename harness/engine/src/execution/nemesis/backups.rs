@@ -77,7 +77,7 @@ impl Nemesis<'_> {
         let id = &self.plan.faults[index].id;
         let began = self.now();
         // Any node may be the leader at the time of the injection.
-        let leaders = self.probe.members().into_iter().filter(|_| self.follows_leader(index));
+        let leaders = if self.follows_leader(index) { self.probe.members() } else { Default::default() };
         for node in BTreeSet::from_iter(self.fault(index).processes().into_iter().chain(leaders)) {
             self.environment.primitives().back_up_disk(id, node).await?;
         }

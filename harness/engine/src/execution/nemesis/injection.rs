@@ -81,7 +81,9 @@ impl Nemesis<'_> {
         }
 
         let is_calm = self.ledger.injected.is_empty() && self.verifications.is_empty() && self.limit() > 0;
-        self.preloader.filter(|_| is_calm).inspect(|preloader| preloader.note_calm(self.waits.verified));
+        if is_calm && let Some(preloader) = self.preloader {
+            preloader.note_calm(self.waits.verified);
+        }
         let interrupted = if self.has_running_transfer(is_triggered).await { self.preloader } else { None };
         let nodes = NodeRoles::of(self.plan).label(&report.nodes);
         self.environment.fault_begins(id, &format!("{} {nodes}", report.name));
@@ -93,7 +95,9 @@ impl Nemesis<'_> {
             self.environment.fault_ends(id);
             return self.skip(index, format!("skipped, so the evidence is weaker: {reason}"), Some(&evidence));
         }
-        if let Some(node) = only_target.filter(|_| evidence.bit == Some(false)) {
+        if let Some(node) = only_target
+            && evidence.bit == Some(false)
+        {
             self.probe.injector.forget(id);
             self.resume_calm();
             self.environment.fault_ends(id);
@@ -104,7 +108,9 @@ impl Nemesis<'_> {
             self.gaps.failed_maintenance.push((index, !self.ledger.injected.is_empty()));
         }
         self.probe.record_injection(fault, &evidence);
-        interrupted.inspect(|preloader| preloader.facts().faults_during_transfers.push(id.clone()));
+        if let Some(preloader) = interrupted {
+            preloader.facts().faults_during_transfers.push(id.clone());
+        }
         self.note_transfers(index, false);
         self.update_failover();
         self.backups.note_injection(fault);
@@ -121,13 +127,18 @@ impl Nemesis<'_> {
     }
 
     pub(super) fn update_failover(&self) {
-        self.environment.failover().inspect(|failover| failover.update(self.now(), &self.probe.active()));
+        if let Some(failover) = self.environment.failover() {
+            failover.update(self.now(), &self.probe.active());
+        }
     }
 
     /// Moves a single-node fault to the leader if the plan asks for that, and returns the leader.
     pub(super) async fn aim_at_leader(&mut self, index: usize) -> Option<NodeId> {
         let planned = &self.plan.faults[index];
-        let node = self.fault(index).only_node().filter(|_| self.follows_leader(index))?;
+        let node = self.fault(index).only_node()?;
+        if !self.follows_leader(index) {
+            return None;
+        }
         let leader = self.environment.primitives().leader().await;
         self.gaps.has_found_leader |= leader.is_some();
         self.triggers.leader = leader;
@@ -159,7 +170,7 @@ impl Nemesis<'_> {
 
         // Other faults can delay a ring change past its planned end, before any node knows of it.
         let unobserved_change =
-            fault.ring_change().filter(|_| took_effect == Some(true) && evidence.bit == Some(false));
+            if took_effect == Some(true) && evidence.bit == Some(false) { fault.ring_change() } else { None };
         self.environment.fault_ends(id);
 
         let mut report = self.ledger.reports.remove(&index).expect("an injected fault has a report");

@@ -47,8 +47,12 @@ impl Nemesis<'_> {
         // A node may stop itself when it has been cut off for long.
         lost.iter().try_for_each(|node| primitives.may_end(*node, true))?;
         let servers = self.probe.members().into_iter().filter(|node| self.plan.serves_clients(*node));
-        self.environment.pace().inspect(|pace| pace.state().lose(&lost, servers.collect()));
-        self.preloader.inspect(|preloader| preloader.note_lost_disk(0));
+        if let Some(pace) = self.environment.pace() {
+            pace.state().lose(&lost, servers.collect());
+        }
+        if let Some(preloader) = self.preloader {
+            preloader.note_lost_disk(0);
+        }
 
         let injected = self.ledger.injected.remove(&index).expect("the fault is active");
         self.resume_calm();
@@ -83,7 +87,9 @@ impl Nemesis<'_> {
             Some(_) => EVIDENCE_TIME,
             None => 0,
         };
-        pace.inspect(|pace| pace.state().service.restart(Some(self.now())));
+        if let Some(pace) = pace {
+            pace.state().service.restart(Some(self.now()));
+        }
         self.wait_for(self.begin_wait(0), self.environment.sleep_until(self.now() + time)).await;
 
         let leader = if has_choice { self.environment.primitives().leader().await } else { None };

@@ -156,7 +156,9 @@ impl<'a> Nemesis<'a> {
         self.skip_idle_faults();
         self.excuse_maintenance(outcome);
         for (index, report) in self.ledger.reports.iter_mut() {
-            self.triggers.fired.get(index).inspect(|event| report.bit_evidence.insert_str(0, &format!("{event}; ")));
+            if let Some(event) = self.triggers.fired.get(index) {
+                report.bit_evidence.insert_str(0, &format!("{event}; "));
+            }
         }
         outcome.faults = self.ledger.reports.into_values().collect();
         steps::add_fault_effects(&mut self.environment.facts().steps, self.plan, &outcome.faults);

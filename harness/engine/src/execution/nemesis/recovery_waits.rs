@@ -86,14 +86,18 @@ impl Nemesis<'_> {
     /// Ends the warm-up or a calm period, before a fault is injected.
     pub(super) fn end_calm(&self) {
         self.environment.facts().recovery.get_or_insert_default().warmup_end.get_or_insert(self.now());
-        self.environment.pace().inspect(|pace| pace.state().service.restart(None));
+        if let Some(pace) = self.environment.pace() {
+            pace.state().service.restart(None);
+        }
     }
 
     /// Begins a calm period if only background faults are active.
     pub(super) fn resume_calm(&mut self) {
         self.recovery_waits.healed = self.now();
         let calm_since = self.obstructing().is_empty().then(|| self.now());
-        self.environment.pace().inspect(|pace| pace.state().service.restart(calm_since));
+        if let Some(pace) = self.environment.pace() {
+            pace.state().service.restart(calm_since);
+        }
     }
 
     /// Waits for the recovery from the earlier faults, before the fault at `index`. The plan puts that fault `gap_ms`
@@ -156,10 +160,16 @@ impl Nemesis<'_> {
     pub(super) async fn await_detection(&mut self) {
         let is_due =
             !self.recovery_waits.has_tested_detection && !self.plan.abilities().reports_status && !self.plan.is_paced();
-        let Some(observer) = self.observer.filter(|_| is_due && !self.triggers.is_armed()) else { return };
-        let Some(limit) = setup(self.plan).notice_within.filter(|_| observer.has_noticed_failure().is_some()) else {
+        let Some(observer) = self.observer else { return };
+        if !is_due || self.triggers.is_armed() {
+            return;
+        }
+        let Some(limit) = setup(self.plan).notice_within else {
             return;
         };
+        if observer.has_noticed_failure().is_none() {
+            return;
+        }
         self.recovery_waits.has_tested_detection = true;
         let is_noticed = |_: &Self| observer.has_noticed_failure() != Some(false);
         self.wait_until(self.begin_wait(0), limit + CONFIRMATION, is_noticed).await;
@@ -212,7 +222,10 @@ impl Nemesis<'_> {
 
     /// Waits until the differences between the nodes that have not changed since `time` are gone.
     async fn await_agreement(&mut self, time: u64, tolerance: u64) {
-        let Some(observer) = self.observer.filter(|_| self.may_await_agreement()) else { return };
+        let Some(observer) = self.observer else { return };
+        if !self.may_await_agreement() {
+            return;
+        }
         let agreement = AgreementWait::begin(self.context(), observer, self.limit(), self.recovery_waits.healed);
         // Views need no operations.
         let can_wait = || Topic::from_plan(self.plan) == Some(Topic::Views) || self.has_continuation();

@@ -37,6 +37,7 @@ impl Nemesis<'_> {
 /// change.
 pub(super) async fn note_phases(probe: &ClusterProbe<'_>, change: RingChange, evidence: &mut Evidence) -> bool {
     // A retiring node is no longer a member, but it may be the only node that knows of the change.
-    let asked = probe.members().into_iter().chain(change.leaving_node().filter(|_| change.joining_node().is_none()));
+    let retiring = if change.joining_node().is_none() { change.leaving_node() } else { None };
+    let asked = probe.members().into_iter().chain(retiring);
     change.note_phases(evidence, &probe.rings(asked).await)
 }

@@ -55,7 +55,9 @@ impl Nemesis<'_> {
         }
 
         let mut keys = PolledKeys::of(self.plan);
-        self.environment.pace().inspect(|pace| keys.add(&pace.state().added));
+        if let Some(pace) = self.environment.pace() {
+            keys.add(&pace.state().added);
+        }
         let nodes = Vec::from_iter(self.probe.members().into_iter().filter(|node| self.plan.serves_clients(*node)));
         let timeout = Duration::from_millis(self.plan.workload.client_timeout_ms()) + TIMEOUT_MARGIN;
 

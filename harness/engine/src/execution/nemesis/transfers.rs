@@ -63,7 +63,7 @@ impl<'a> Nemesis<'a> {
             // A restore keeps the changes in its backup, unless the node has no data on its disk.
             let is_in_memory = self.plan.subject.as_ref().is_some_and(Subject::is_in_memory);
             let backup = self.environment.facts().backups.get(&self.plan.faults[index].id).map(|backup| backup.start);
-            preloader.note_lost_disk(backup.filter(|_| !is_in_memory).unwrap_or(0));
+            preloader.note_lost_disk(if is_in_memory { 0 } else { backup.unwrap_or(0) });
         }
         let joined = self.fault(index).ring_change().and_then(|change| change.joining_node());
         self.transfers.has_just_begun = is_healed && (joined.is_some() || !self.emptied_nodes(index).is_empty());
@@ -118,7 +118,9 @@ impl<'a> Nemesis<'a> {
     /// Uses a new client once, because a fault during the transfer cannot wait until a client program has started.
     async fn start_spot_checker(&mut self, preloader: &Preloader<'a>, wait: Wait) {
         let server = self.probe.present().into_iter().find(|node| self.plan.serves_clients(*node));
-        if let Some(node) = server.filter(|_| self.transfers.spot_checker.get_mut().is_none()) {
+        if let Some(node) = server
+            && self.transfers.spot_checker.get_mut().is_none()
+        {
             let mut client = preloader.client();
             self.wait_for(wait, client.send(node, Preload::key(0), Access::Inspect)).await;
             self.transfers.spot_checker.set(Some(client));

@@ -127,7 +127,10 @@ impl Nemesis<'_> {
             if [PartitionShape::Halves, PartitionShape::OneWay].contains(shape))
             && trigger.nodes.len() > 1
             && !trigger.nodes.iter().any(|node| targets.contains(node));
-        if let Some(&target) = targets.first().filter(|_| !targets.contains(&node) && !is_group) {
+        if let Some(&target) = targets.first()
+            && !targets.contains(&node)
+            && !is_group
+        {
             self.exchange(index, target, node);
         }
 
@@ -188,7 +191,10 @@ impl Nemesis<'_> {
         let after = if step == FaultStep::Inject { Step::Inject } else { Step::Heal };
         let wait = self.plan.waits.iter().find(|wait| wait.fault == self.plan.faults[index].id && wait.after == after);
         // A held disk operation would prevent the progress.
-        let Some(wait) = wait.filter(|_| self.triggers.armed.is_none()) else { return true };
+        let Some(wait) = wait else { return true };
+        if self.triggers.armed.is_some() {
+            return true;
+        }
 
         if self.ledger.injected.is_empty() {
             self.record_all_verifications().await;

@@ -128,7 +128,8 @@ impl Nemesis<'_> {
             }
         }
 
-        let lacks_data = joined.filter(|_| self.destroys_data(&fault) || !self.plan.abilities().reports_status);
+        let lacks_data =
+            if self.destroys_data(&fault) || !self.plan.abilities().reports_status { joined } else { None };
         if let Some(node) = lacks_data.or(fault.empties().first().copied()) {
             self.waits.losses.insert(index, Loss { node, has_failed: false });
         }
@@ -208,7 +209,7 @@ impl Nemesis<'_> {
         // A node that loses its own incomplete copy again endangers nothing.
         let is_aimed = self.follows_leader(index);
         let leaving = fault.ring_change().and_then(|change| change.leaving_node());
-        let target = leaving.or(fault.empties().first().copied()).filter(|_| !is_aimed);
+        let target = if is_aimed { None } else { leaving.or(fault.empties().first().copied()) };
         let members = self.probe.members();
         let is_other = |loss: &&Loss| Some(loss.node) != target && members.contains(&loss.node);
         if let Some(loss) = self.waits.losses.values().find(is_other) {
@@ -282,7 +283,9 @@ impl Nemesis<'_> {
             return;
         }
         self.waits.extension = self.waits.extension.max(extension);
-        self.environment.pace().inspect(|pace| pace.extend_to(self.plan, extension));
+        if let Some(pace) = self.environment.pace() {
+            pace.extend_to(self.plan, extension);
+        }
     }
 
     /// Reports a noticeable extension, and an expired wait that no failed verification reports.

@@ -112,7 +112,7 @@ pub fn final_entries(scans: &Scans, kind: DataKind) -> (Vec<FinalEntry>, Vec<Str
                     DataKind::Set | DataKind::Counter | DataKind::Broadcast | DataKind::Options => hash_value(value),
                 }),
                 stamp: entry.stamp.0,
-                content: entry.value.as_ref().filter(|_| kind != DataKind::Register).map(format_siblings),
+                content: if kind == DataKind::Register { None } else { entry.value.as_ref().map(format_siblings) },
             })),
             Err(reason) => unreachable.push(format!("{node}: {reason}")),
         }

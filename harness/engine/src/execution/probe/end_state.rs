@@ -87,14 +87,17 @@ pub fn final_nodes(plan: &Plan, statuses: &Statuses, second: &BTreeMap<NodeId, S
             node: node.to_string(),
             hints_pending: status.and_then(|status| status.counters.get("hints_pending").copied()),
             hints_kept: status.map(hints_stored),
-            dot_log: status.filter(|_| plan.cluster.conflict == Conflict::Dcc).map(|status| DotLog {
-                dots: read_counter(status, "causal_dots_logged"),
-                limit: plan.cluster.dot_log_max.into(),
-                seen: read_counter(status, "causal_dots_made") + read_counter(status, "causal_updates_applied"),
-                dropped: read_counter(status, "causal_dots_dropped"),
-            }),
+            dot_log: match status {
+                Some(status) if plan.cluster.conflict == Conflict::Dcc => Some(DotLog {
+                    dots: read_counter(status, "causal_dots_logged"),
+                    limit: plan.cluster.dot_log_max.into(),
+                    seen: read_counter(status, "causal_dots_made") + read_counter(status, "causal_updates_applied"),
+                    dropped: read_counter(status, "causal_dots_dropped"),
+                }),
+                _ => None,
+            },
             second_exchange: second.get(node).copied(),
-            gossip: status.filter(|_| plan.cluster.dissemination.is_some()).map(extract_gossip_counters),
+            gossip: if plan.cluster.dissemination.is_some() { status.map(extract_gossip_counters) } else { None },
         }
     };
     members_at_end(plan).iter().map(node).collect()

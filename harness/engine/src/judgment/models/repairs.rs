@@ -123,7 +123,11 @@ impl<'a> CollectionRun<'a> {
         let mut run = CollectionRun { plan, faults, uses: SortedMap::new(), final_reads: Vec::new() };
 
         let load_ended = final_reads_from(case).unwrap_or(u64::MAX);
-        for operation in case.recording.as_ref().filter(|_| is_collection(plan))?.operations().ok()?.all {
+        let recording = case.recording.as_ref()?;
+        if !is_collection(plan) {
+            return None;
+        }
+        for operation in recording.operations().ok()?.all {
             if operation.invoked_at() < Some(load_ended) {
                 run.uses.entry(key_of(&operation)).or_default().push(operation);
             } else {
@@ -135,7 +139,10 @@ impl<'a> CollectionRun<'a> {
 
     /// If the operation is an acknowledged add, returns a selected fault that outlasted its replication.
     fn fault_around(&self, add: &RecordedOperation<'_>, selects: fn(&Fault) -> bool) -> Option<&'a Fault> {
-        let began = add.invoked_at().filter(|_| add.f() == "add" && add.is_ok())?;
+        let began = add.invoked_at()?;
+        if add.f() != "add" || !add.is_ok() {
+            return None;
+        }
         let replicated = add.ended_at()? + REPLICATION_LAG;
         let around = self.faults.iter().filter(|(window, _)| window.from <= began && replicated <= window.to);
         around.map(|(_, fault)| *fault).find(|fault| selects(fault))
@@ -190,7 +197,7 @@ impl<'a> CollectionRun<'a> {
 /// Returns the value of a counter, unless an add is indeterminate.
 fn certain_sum(uses: &[RecordedOperation<'_>]) -> Option<i64> {
     let mut adds = uses.iter().filter(|add| add.f() == "add" && add.outcome != Outcome::Fail);
-    adds.try_fold(0_i64, |sum, add| sum.checked_add(add.argument().as_int().filter(|_| add.is_ok())?))
+    adds.try_fold(0_i64, |sum, add| if add.is_ok() { sum.checked_add(add.argument().as_int()?) } else { None })
 }
 
 fn is_collection(plan: &Plan) -> bool {

@@ -71,7 +71,7 @@ pub(super) fn locate(run: &Run<'_>, findings: &mut Findings) -> Vec<Onset> {
                 let end = end.min(verdict.explanation.len());
                 let loss =
                     earlier_loss(plan, faults, &onset).filter(|loss| damaged.is_none_or(|time| loss.from < Some(time)));
-                let loss = loss.filter(|_| !has_rule).map(describe_loss);
+                let loss = if has_rule { None } else { loss.map(describe_loss) };
                 let sentences = [sentence, Some(onset.describe_faults(faults)), loss];
                 verdict.explanation.splice(end..end, sentences.into_iter().flatten());
             }

@@ -42,7 +42,7 @@ impl Access<'_> {
 /// Returns the operations of each selected key, in the order of the history.
 pub(super) fn accesses<'r>(run: &'r Run<'_>, selects: impl Fn(&str) -> bool) -> BTreeMap<&'r str, Vec<Access<'r>>> {
     let registers = &run.case.history.operations;
-    let recording = run.case.recording.as_ref().filter(|_| registers.is_empty());
+    let recording = if registers.is_empty() { run.case.recording.as_ref() } else { None };
     let recorded = recording.and_then(|recording| recording.operations().ok()).unwrap_or_default().all;
     let number = |datum: &Datum| u64::try_from(datum.as_int()?).ok();
 

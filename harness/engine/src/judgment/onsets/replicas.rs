@@ -115,7 +115,7 @@ impl Key<'_> {
         let missed = self.changes().find(|change| change.span.time.start >= since && change.span.is_ok());
         // Replicas can also differ because of concurrent or indeterminate changes.
         let differ = self.ends().any(|(_, end)| end.state != oldest.state);
-        let missed = missed.or_else(|| self.changes().next_back().filter(|_| differ))?.span;
+        let missed = missed.or_else(|| if differ { self.changes().next_back() } else { None })?.span;
 
         let stuck = self.replicas().filter_map(|(node, periods)| {
             let is_stuck = self.relapses(periods.last_chunk::<2>().map_or(&[], |pair| pair), oldest).next().is_none();

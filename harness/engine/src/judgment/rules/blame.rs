@@ -41,7 +41,7 @@ pub(super) fn withdraw_failures(run: &Run<'_>, findings: &mut Findings, cause: C
     for judged in &mut findings.verdicts {
         // Only lost data can cause a violation that the campaign expects.
         let is_expected = judged.expectation == Expectation::Violated && judged.outcome == Outcome::AsExpected;
-        let failure = Failure::of_verdict(run, judged).filter(|_| !is_expected || cause.loses_data());
+        let failure = if !is_expected || cause.loses_data() { Failure::of_verdict(run, judged) } else { None };
         let Some(failure) = failure.filter(|it| explains(run, cause, *it, Some(&judged.verdict))) else { continue };
         let remainder = match cause {
             Cause::Delayed => undelayed_violation(run, failure, &judged.verdict, findings.trusted_until),
@@ -62,9 +62,11 @@ pub(super) fn withdraw_failures(run: &Run<'_>, findings: &mut Findings, cause: C
     }
 
     findings.is_delayed |= is_blamed && cause == Cause::Delayed;
-    for incident in incidents().filter(|_| is_blamed && cause.loses_data()).rev() {
-        findings.problems.insert(0, incident.problem.clone());
-        findings.derived.push(incident.problem.clone());
+    if is_blamed && cause.loses_data() {
+        for incident in incidents().rev() {
+            findings.problems.insert(0, incident.problem.clone());
+            findings.derived.push(incident.problem.clone());
+        }
     }
 }
 
@@ -89,7 +91,8 @@ fn onset(run: &Run<'_>, incident: &Incident) -> Option<u64> {
         run.case.faults.iter().filter(|window| {
             run.plan.zip(planned(&window.id)).is_none_or(|(plan, it)| may_stop_nodes(plan, &it.fault))
         });
-    let first_stop = stops.map(|window| window.from).min().filter(|_| incident.cause != Cause::RefusedWriteExposed);
+    let first_stop =
+        if incident.cause == Cause::RefusedWriteExposed { None } else { stops.map(|window| window.from).min() };
     let has_no_stop = incident.cause == Cause::SyncNotHonored && run.plan.is_some() && !run.case.phases.is_empty();
     incident.time.or(first_stop).or((!has_no_stop).then_some(0))
 }
@@ -101,10 +104,12 @@ fn violation_before(run: &Run<'_>, verdict: &Verdict, end: u64) -> Option<Verdic
         return (time < end).then(|| verdict.clone());
     }
 
-    let earlier = match run.written_history().filter(|_| properties(&verdict.checker).checks_values) {
-        Some(history) => written_violation_before(run, &verdict.checker, history.start?.saturating_add(end)),
-        None if verdict.checker == LIMITS => early_excess(run, verdict, end),
-        None => check_again(run, record_before(run, end), &verdict.checker, run.options(&verdict.checker)),
+    let earlier = match run.written_history() {
+        Some(history) if properties(&verdict.checker).checks_values => {
+            written_violation_before(run, &verdict.checker, history.start?.saturating_add(end))
+        }
+        _ if verdict.checker == LIMITS => early_excess(run, verdict, end),
+        _ => check_again(run, record_before(run, end), &verdict.checker, run.options(&verdict.checker)),
     }?;
     let sentence = format!("This occurred before {}, so no data that Hearsay lost can explain it.", seconds(end));
     Some(earlier.because(Judgement::Violated, sentence))

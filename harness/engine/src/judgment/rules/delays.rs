@@ -47,7 +47,10 @@ pub(super) fn delays_explain(run: &Run<'_>, plan: &Plan, failure: Failure, verdi
 
 /// Returns a violation of the same model that the delays cannot explain, among the operations before `end`.
 pub(super) fn undelayed_violation(run: &Run<'_>, failure: Failure, verdict: &Verdict, end: u64) -> Option<Verdict> {
-    let plan = run.plan.filter(|_| !run.records.delays.lacks_times())?;
+    let plan = run.plan?;
+    if run.records.delays.lacks_times() {
+        return None;
+    }
     let model = verdict.checker.as_str();
     let remaining = match failure {
         Failure::Lag => undelayed_lag(run, model, end, true).or_else(|| undelayed_lag(run, model, end, false)),

@@ -111,9 +111,10 @@ pub(super) fn unsettled_change(run: &Run<'_>, verdict: &Verdict) -> Option<Verdi
 }
 
 pub(super) fn unavailable_faults(run: &Run<'_>, _: &Findings) -> Vec<String> {
-    let kinds =
-        run.record.unavailable.kinds.iter().filter(|_| run.plan.is_some_and(|plan| plan.pass_criteria().every_fault));
-    kinds.map(|fault| fault.explanation.clone()).collect()
+    if !run.plan.is_some_and(|plan| plan.pass_criteria().every_fault) {
+        return Vec::new();
+    }
+    run.record.unavailable.kinds.iter().map(|fault| fault.explanation.clone()).collect()
 }
 
 /// Returns whether a model depends on the sessions of a run or on its order of writes.

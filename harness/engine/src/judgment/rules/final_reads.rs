@@ -130,7 +130,10 @@ pub(super) fn require_every_node(case: &Case, verdict: &Verdict) -> Option<Verdi
     }
 
     for ((key, node), read) in last_reads {
-        let Some(elements) = read.value().items().filter(|_| read.is_ok()) else { continue };
+        let Some(elements) = read.value().items() else { continue };
+        if !read.is_ok() {
+            continue;
+        }
         let elements: SortedSet<_> = elements.iter().collect();
         let earlier_adds = adds.get(&key).into_iter().flatten().filter(|add| add.ended < Some(read.began));
         let missing: Vec<_> = earlier_adds.filter(|add| !elements.contains(add.argument())).collect();

@@ -17,7 +17,10 @@ const ASSUMPTION: &str = "The periodic exchange is off, so a restarted or new no
 
 /// Repeats a violated `broadcast` check with the times at which the late nodes must have joined.
 pub(super) fn exempt_late_nodes(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
-    let plan = run.plan.filter(|_| verdict.checker == CHECKER && verdict.judgement == Judgement::Violated)?;
+    let plan = run.plan?;
+    if verdict.checker != CHECKER || verdict.judgement != Judgement::Violated {
+        return None;
+    }
     let lacks_exchange = plan.cluster.dissemination.as_ref().is_some_and(|layer| layer.exchange.interval_ms == 0);
     if !plan.abilities().has_known_protocol || plan.workload.kind() != DataKind::Broadcast || !lacks_exchange {
         return None;
@@ -35,8 +38,8 @@ fn with_joins(plan: &Plan, case: &Case) -> Option<Case> {
 
     for window in &case.faults {
         let fault = &plan.faults.iter().find(|planned| planned.id == window.id)?.fault;
-        let restarted = fault.processes().into_iter().filter(|_| fault.restarts());
-        let started = restarted.chain(fault.ring_change().and_then(|change| change.joining_node()));
+        let restarted = if fault.restarts() { fault.processes() } else { Vec::new() };
+        let started = restarted.into_iter().chain(fault.ring_change().and_then(|change| change.joining_node()));
         let names: Vec<Datum> = started.map(|node| Datum::text(&node.to_string())).collect();
         if !names.is_empty() {
             let record = Record::new(EventType::Info, Process::Named("nemesis".into()), "joined", Datum::List(names));

@@ -58,7 +58,10 @@ pub(super) fn stale_lost_replica(run: &Run<'_>, verdict: &Verdict) -> Option<Ver
     let proof = without_doubtful_reads(run.case, from, neighbors, Agreement::Doubted).and_then(prove).or_else(|| {
         // `convergence` compares the reads with the polls, so it cannot disregard the late writes.
         let case = without_doubtful_reads(run.case, from, neighbors, Agreement::Trusted);
-        prove(without_late_writes(case.filter(|_| verdict.checker != CONVERGENCE)?, from, facts, spread_until(run)?)?)
+        if verdict.checker == CONVERGENCE {
+            return None;
+        }
+        prove(without_late_writes(case?, from, facts, spread_until(run)?)?)
     });
     let Some((proof, case)) = proof else { return Some(withdraw(verdict, neighbors, ADVICE)) };
 

@@ -96,7 +96,10 @@ pub(crate) fn apply(run: &Run<'_>, findings: &mut Findings, selects: fn(&Rule) -
             if judged.outcome == old.3 {
                 judged.outcome = required_outcome(judged.expectation, &judged.verdict);
             }
-            models.extend(Some(Some(judged.verdict.checker.clone())).filter(|model| !models.contains(model)));
+            let model = Some(judged.verdict.checker.clone());
+            if !models.contains(&model) {
+                models.push(model);
+            }
         }
         // A rule has withdrawn nothing if a violation that it cannot explain has replaced the first one.
         let remains = |model: &Option<String>| {

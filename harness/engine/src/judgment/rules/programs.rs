@@ -15,7 +15,10 @@ use crate::record::{DriverTraffic, Ending, Facts, ProgramExit, seconds};
 
 /// Revises the verdict on the programs, if it has the given judgement.
 pub(super) fn weigh_exits(run: &Run<'_>, verdict: &Verdict, judgement: Judgement) -> Option<Verdict> {
-    let plan = run.plan.filter(|_| verdict.checker == COMMAND && verdict.judgement == judgement)?;
+    let plan = run.plan?;
+    if verdict.checker != COMMAND || verdict.judgement != judgement {
+        return None;
+    }
     let spec = plan.workload.command()?;
     let Run { case, facts, .. } = run;
     // A test can notice a crash before the harness has confirmed and recorded it.
@@ -47,7 +50,9 @@ pub(super) fn weigh_exits(run: &Run<'_>, verdict: &Verdict, judgement: Judgement
         }
         has_broken_driver |= !exit.is_check && reason.is_some() && exit.ending != Ending::TimedOut;
         // Copies of a driver tend to fail in the same way, and a table shows only the last paragraph.
-        if let Some(reason) = reason.filter(|_| reasons.is_empty()) {
+        if let Some(reason) = reason
+            && reasons.is_empty()
+        {
             reasons = vec![exit.quote(), reason];
         }
     }
@@ -85,7 +90,10 @@ pub(super) fn incomplete_history(run: &Run<'_>, verdict: &Verdict) -> Option<Ver
 
 /// Returns a violation that the programs' records before a time on their clock prove, whatever followed.
 pub(super) fn written_violation_before(run: &Run<'_>, model: &str, until: u64) -> Option<Verdict> {
-    let history = run.written_history().filter(|_| properties(model).refuted_by > RefutedBy::Any)?;
+    let history = run.written_history()?;
+    if properties(model).refuted_by <= RefutedBy::Any {
+        return None;
+    }
     history.check(model, &run.options(model), Some(until)).filter(|verdict| verdict.judgement == Judgement::Violated)
 }
 
@@ -156,8 +164,12 @@ fn missing_evidence(run: &Run<'_>, plan: &Plan, spec: &CommandSpec) -> Option<St
     let has_other_judge = !spec.check.is_empty() || has_assertions || models.any(|(_, it)| *it != Expectation::Any);
     let has_passed = |exit: &ProgramExit| exit.succeeded >= Some(last_fault);
     let stopped = drivers.clone().find(|exit| exit.ending == Ending::Stopped && !has_passed(exit));
-    let undecided = stopped.or(drivers.clone().next_back().filter(|_| !drivers.any(has_passed)));
-    let ProgramExit { name, succeeded, ending, .. } = undecided.filter(|_| !has_other_judge)?;
+    let last = drivers.clone().next_back();
+    let undecided = if drivers.any(has_passed) { stopped } else { stopped.or(last) };
+    if has_other_judge {
+        return None;
+    }
+    let ProgramExit { name, succeeded, ending, .. } = undecided?;
     let advice = "If it is slow, set `stop: wait` or raise `phases.healed`.";
     Some(match succeeded.map(seconds) {
         Some(time) => format!("`{name}` last passed at {time}, before the last fault. {advice}"),
@@ -175,7 +187,7 @@ fn missing_evidence(run: &Run<'_>, plan: &Plan, spec: &CommandSpec) -> Option<St
 const IN_FLIGHT: u64 = 1_000_000_000;
 
 fn required_traffic<'a>(spec: &CommandSpec, facts: &'a Facts) -> Option<&'a DriverTraffic> {
-    facts.driver_traffic.as_ref().filter(|_| !spec.run.is_empty() && !spec.allows_no_traffic)
+    if spec.run.is_empty() || spec.allows_no_traffic { None } else { facts.driver_traffic.as_ref() }
 }
 
 /// Returns an explanation if no driver ever reached a node.

@@ -40,8 +40,8 @@ pub(super) fn corrupt_replies(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
     }
     let is_named = verdicts.iter().any(|judged| judged.verdict.kinds.iter().any(|found| found.kind == CORRUPT_KIND));
     let is_violated = |verdict: &Verdict| verdict.judgement == Judgement::Violated;
-    let candidates = verdicts.into_iter().map(|judged| &mut judged.verdict).filter(|_| !is_named);
-    if let Some(verdict) = candidates.min_by_key(|it| is_violated(it)) {
+    let candidates = verdicts.into_iter().map(|judged| &mut judged.verdict);
+    if !is_named && let Some(verdict) = candidates.min_by_key(|it| is_violated(it)) {
         let mut violation = corrupt.violation(&verdict.checker);
         if is_violated(verdict) {
             violation.explanation.append(&mut verdict.explanation);

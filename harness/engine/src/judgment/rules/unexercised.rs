@@ -68,7 +68,8 @@ fn describe_untested(spans: &[&Span<'_>], load_ended: u64, planned: Option<u64>,
     let mut kinds: BTreeMap<(&str, bool), Attempts<'_>> = BTreeMap::new();
     for span in spans {
         // Successful read-only transactions must not hide that every transaction that writes failed.
-        let multi_step = span.first_write().and(Some(MULTI_STEP)).filter(|_| span.steps.len() > 1 && planned.is_some());
+        let multi_step =
+            if span.steps.len() > 1 && planned.is_some() { span.first_write().and(Some(MULTI_STEP)) } else { None };
         let is_final = span.time.start >= load_ended && planned.is_some();
         let own = (!is_final || !kinds.contains_key(&(span.f, false))).then_some((span.f, is_final));
         for kind in own.into_iter().chain(span.first_write().into_iter().chain(multi_step).map(|kind| (kind, false))) {
@@ -184,7 +185,8 @@ fn refused_operations(operations: &[&Span<'_>], period: Range<u64>) -> Vec<Strin
         // If only one node served the operation, another node may have become the leader.
         let is_leaderless = before.iter().any(|span| span.node != before[0].node)
             && (kind == "publish" || UNCONDITIONAL.contains(&kind));
-        let nodes: BTreeSet<&str> = all.iter().filter_map(|span| span.node).filter(|_| is_leaderless).collect();
+        let nodes: BTreeSet<&str> =
+            if is_leaderless { all.iter().filter_map(|span| span.node).collect() } else { BTreeSet::new() };
         if is_refused(None) {
             refused.push(format!("`{kind}` operations"));
         } else if let Some(node) = nodes.into_iter().find(|node| is_refused(Some(node))) {

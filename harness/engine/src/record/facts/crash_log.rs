@@ -124,7 +124,7 @@ impl<'a> CrashLog<'a> {
 /// Returns the indexes of the lines that most likely explain a crash.
 fn causes(lines: &[&str]) -> Vec<usize> {
     // The stack trace of a warning does not make it fatal.
-    let next = |index: usize| lines.get(index + 1).filter(|_| index == 0 || !lines[index - 1].contains("WARN"));
+    let next = |index: usize| if index > 0 && lines[index - 1].contains("WARN") { None } else { lines.get(index + 1) };
     let ranks: Vec<Option<Rank>> = (0..lines.len()).map(|index| rank(lines[index], next(index))).collect();
     let ranks = &ranks;
     let with_rank = |rank| (0..lines.len()).filter(move |&index| ranks[index] == Some(rank));

@@ -31,7 +31,7 @@ impl Exit {
         let severity = Severity::of_status(status, || last_output);
         let crash = crash_message(last_output);
         // A program that died of an invalid instruction had no chance to say why.
-        let error = crash.or_else(|| log.final_error().filter(|_| severity != Severity::Bug));
+        let error = if severity == Severity::Bug { crash } else { crash.or_else(|| log.final_error()) };
         let errors = error.into_iter().chain(error.and_then(|error| root_cause(last_output, error)));
         let signatures = errors.filter_map(|error| signature(error, crash_location(last_output, error)));
         let signature = signatures.reduce(|outer, root| format!("{outer}, caused by {root}"));

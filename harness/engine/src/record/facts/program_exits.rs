@@ -51,7 +51,10 @@ impl Ending {
     #[must_use]
     pub fn with_dead_workers(self, exceptions: &[(String, bool)]) -> Ending {
         let decisive = exceptions.iter().find(|(_, is_assertion)| *is_assertion).or(exceptions.first());
-        match decisive.filter(|_| matches!(self, Ending::Exited(0) | Ending::Stopped)) {
+        if !matches!(self, Ending::Exited(0) | Ending::Stopped) {
+            return self;
+        }
+        match decisive {
             Some((failure, true)) => Ending::WorkerFailed(failure.clone()),
             Some((error, false)) => Ending::Error(format!("a worker did not catch {error}")),
             None => self,

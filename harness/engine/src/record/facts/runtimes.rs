@@ -153,7 +153,10 @@ pub(super) fn crash_message(log: &str) -> Option<&str> {
     // The message of a Rust panic is on the line after its location.
     let rust = || log.split_once("panicked at ")?.1.lines().nth(1);
     let is_go_report = |line: &&str| ["panic: ", "fatal error: "].iter().any(|start| line.starts_with(start));
-    let go = || log.lines().find(is_go_report).filter(|_| Severity::of_go_log(log) > Severity::Deliberate);
+    let go = || {
+        let report = log.lines().find(is_go_report)?;
+        (Severity::of_go_log(log) > Severity::Deliberate).then_some(report)
+    };
     rust().or_else(go).or_else(|| uncaught_exception(log))
 }
 
@@ -166,14 +169,18 @@ pub(super) fn root_cause<'a>(log: &'a str, message: &str) -> Option<&'a str> {
     let is_wrapped = |traceback: &&str| PYTHON_CHAINS.iter().any(|link| traceback.trim_end().ends_with(link));
     let (_, frames) = before.rsplit_once(PYTHON_TRACEBACK).unwrap_or_default();
     let ends_traceback = frames.lines().all(|line| line.starts_with(' '));
-    let python = before.rsplit(PYTHON_TRACEBACK).skip(1).take_while(is_wrapped).last().filter(|_| ends_traceback);
+    let python =
+        if ends_traceback { before.rsplit(PYTHON_TRACEBACK).skip(1).take_while(is_wrapped).last() } else { None };
     java.or_else(|| python?.lines().find(|line| !line.starts_with(' ')))
 }
 
 /// Returns the place in the program that raised the last `message` in `log`, such as `wal.go:12`.
 pub(super) fn crash_location(log: &str, message: &str) -> Option<String> {
     // Go reports a data race or a deadlock in whichever goroutine notices it.
-    let (before, after) = log.rsplit_once(message).filter(|_| !message.starts_with("fatal error: "))?;
+    let (before, after) = log.rsplit_once(message)?;
+    if message.starts_with("fatal error: ") {
+        return None;
+    }
     let is_indented = |line: &&str| line.starts_with([' ', '\t']);
 
     let rust = before.lines().next_back().and_then(|line| Some(line.split_once("panicked at ")?.1));

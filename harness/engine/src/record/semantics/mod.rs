@@ -34,7 +34,9 @@ pub(crate) fn derive_semantics(plan: &Plan, case: &Case, records: &Records) -> S
     }
     if plan.subject.is_some() && plan.abilities().keeps_siblings {
         semantics.context_slots = Some(Load::from_plan(plan).slots());
-    } else if let Some(subject) = plan.subject.as_ref().filter(|_| !semantics.real_time_writes) {
+    } else if let Some(subject) = plan.subject.as_ref()
+        && !semantics.real_time_writes
+    {
         let promised = subject.promised_models(plan.workload.name());
         semantics.causal_writes = true;
         semantics.replacements = write_order::replacements(&records.observations);

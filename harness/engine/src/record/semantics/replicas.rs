@@ -77,9 +77,11 @@ fn outage(plan: &Plan, fault: &Fault) -> Outage {
     outage.emptied = fault.erased_nodes().iter().map(|node| node.0).collect();
     outage.joined = fault.ring_change().and_then(|change| change.joining_node()).map(|node| node.0);
     // A subject's client or node may route a request around a partition.
-    for pair in active.blocked.iter().filter(|_| plan.abilities().has_known_protocol) {
-        if let (Endpoint::Node(from), Endpoint::Node(to)) = pair {
-            outage.blocked.insert((from.0, to.0));
+    if plan.abilities().has_known_protocol {
+        for pair in active.blocked.iter() {
+            if let (Endpoint::Node(from), Endpoint::Node(to)) = pair {
+                outage.blocked.insert((from.0, to.0));
+            }
         }
     }
     outage

@@ -126,7 +126,7 @@ fn group(
             interrupted.remove(&client);
         }
 
-        let connection = (client, step.node.filter(|_| per_node));
+        let connection = (client, if per_node { step.node } else { None });
         let session = *open.entry(connection).or_insert_with(|| {
             highest += u64::from(used.contains(&process_of(step)));
             if used.insert(process_of(step)) { process_of(step) } else { highest }

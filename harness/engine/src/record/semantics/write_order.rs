@@ -158,7 +158,10 @@ pub(super) fn replacements(observations: &[Observation]) -> BTreeMap<String, Vec
 pub(super) fn final_values(plan: &Plan, case: &Case) -> BTreeMap<String, u64> {
     let keeps_disks =
         plan.faults.iter().all(|planned| planned.fault.empties().is_empty() && !planned.fault.changes_ring());
-    let Some(from) = final_reads_from(case).filter(|_| keeps_disks) else { return BTreeMap::new() };
+    let Some(from) = final_reads_from(case) else { return BTreeMap::new() };
+    if !keeps_disks {
+        return BTreeMap::new();
+    }
     let mut agreed = SortedMap::new();
     let reads = case.history.operations.iter().filter(|it| it.f == Function::Read && it.outcome == Outcome::Ok);
     for read in reads.filter(|read| read.invoked >= from) {

@@ -113,7 +113,7 @@ fn format_row(variant: &Variant, runs: &Measurements<Convergence>) -> Vec<String
     let seconds = |ms: Option<&u64>| ms.map_or("timed out".to_owned(), |ms| format!("{:.1}", *ms as f64 / 1e3));
     // Runs that did not converge rank after all others.
     let median = times.get(runs.runs.len() / 2);
-    let longest = times.last().filter(|_| times.len() == runs.runs.len());
+    let longest = if times.len() == runs.runs.len() { times.last() } else { None };
     vec![
         variant.name.to_owned(),
         format!("{} of {}", times.len(), runs.runs.len()),

@@ -63,7 +63,7 @@ fn load_edited(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Re
 
 /// Returns the number of nodes, if the override sets it.
 fn node_count(setting: &Override) -> Option<u16> {
-    setting.value().parse().ok().filter(|_| matches!(setting.key(), "nodes" | "cluster.nodes"))
+    if matches!(setting.key(), "nodes" | "cluster.nodes") { setting.value().parse().ok() } else { None }
 }
 
 fn place_of(index: usize) -> Place {
@@ -150,7 +150,10 @@ impl Editor<'_> {
             ["cluster", key] | ["workload", _, key] if self.is_swarm && key != "mix" => {
                 let swarm_key = format!("swarm.{key}");
                 let is_removed = |setting: &Override| setting.key() == swarm_key && setting.value.value == Value::Null;
-                entry(entry(&self.root, "swarm")?, key).filter(|_| !self.overrides.iter().any(is_removed))?;
+                entry(entry(&self.root, "swarm")?, key)?;
+                if self.overrides.iter().any(is_removed) {
+                    return None;
+                }
                 Some(format!("`{key}` has no effect, because --swarm varies it\nhelp: set `{swarm_key}` instead"))
             }
             _ => None,

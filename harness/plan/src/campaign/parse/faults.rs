@@ -157,7 +157,10 @@ pub(super) fn read_kind(item: &Node, cluster: &Cluster<'_>, reader: &mut Reader)
     }
     let errors_before = reader.mistakes.len();
     let kind = hearsay_faults::read_kind(&key.name, parameters, nodes, reader)?;
-    let Some(nodes) = nodes.filter(|_| reader.mistakes.len() == errors_before) else { return Some(kind) };
+    let Some(nodes) = nodes else { return Some(kind) };
+    if reader.mistakes.len() != errors_before {
+        return Some(kind);
+    }
 
     let mut entry = Entry { name: &key.name, parameters, kind, cluster: cluster.clone() };
     entry.read_targets(reader);

@@ -78,10 +78,12 @@ pub(crate) fn parse_in(file: &str, text: &str, directory: &Path) -> Result<Campa
 pub(super) fn parse_tree(root: &Node, text: &str, directory: &Path) -> Result<(Campaign, Vec<Mistake>), Vec<Mistake>> {
     let root = &*with_implied_workload(root, directory);
     let mut reader = Reader::default();
-    let Some(campaign) = read_campaign(root, text, directory, &mut reader).filter(|_| reader.mistakes.is_empty())
-    else {
+    let Some(campaign) = read_campaign(root, text, directory, &mut reader) else {
         return Err(reader.mistakes);
     };
+    if !reader.mistakes.is_empty() {
+        return Err(reader.mistakes);
+    }
     let warnings = audit(root, &campaign, &mut reader);
     if reader.mistakes.is_empty() { Ok((campaign, warnings)) } else { Err(reader.mistakes) }
 }
@@ -143,7 +145,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         && scenario.is_none()
         && fields.get("expect").is_none()
         && workload_spec.is_some_and(has_derived_expectations);
-    let main_checker = workload_spec.and_then(WorkloadSpec::main_checker).filter(|_| scenario.is_none());
+    let main_checker = if scenario.is_none() { workload_spec.and_then(WorkloadSpec::main_checker) } else { None };
     let is_derivable = workload_spec.is_none_or(has_derived_expectations);
     let derive = |rule: fn((&ClusterConfig, &Zones), &WorkloadSpec, Option<&FaultSchedule>, &Phases) -> _| {
         Some(rule((config?, &zones), workload_spec?, faults.as_ref()?.as_ref(), &phases.as_ref()?.0))
@@ -175,12 +177,18 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let injects = |step: &Step| matches!(step.task, Task::Inject { .. });
     let has_faults =
         fields.get("faults").is_some() || planned_steps.is_some_and(|(steps, _)| steps.iter().any(injects));
-    if let Some(expect) = expect.as_mut().filter(|_| has_faults && fields.get("expect").is_none()) {
+    if let Some(expect) = expect.as_mut()
+        && has_faults
+        && fields.get("expect").is_none()
+    {
         expect.insert(RECOVERY.to_owned(), Expectation::Holds);
     }
     let has_minimum = workload_spec.is_some_and(|workload| workload.load().success_in_faults_percent.is_some());
     let names_availability = fields.get("expect").is_some_and(|node| steps::entry(node, "availability").is_some());
-    if let Some(expect) = expect.as_mut().filter(|_| has_minimum && !names_availability) {
+    if let Some(expect) = expect.as_mut()
+        && has_minimum
+        && !names_availability
+    {
         expect.insert("availability".to_owned(), Expectation::Holds);
     }
 
@@ -272,10 +280,13 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let lasting_place =
         listed.map(|node| node.place).or(scenario.as_ref().and_then(|(parsed, _)| parsed.lasting_place));
     default_to_swim(&mut campaign, fields.get("cluster"));
-    if let Some((parsed, node)) = scenario.filter(|_| reader.mistakes.is_empty()) {
+    if let Some((parsed, node)) = scenario
+        && reader.mistakes.is_empty()
+    {
         steps::report_problems(&campaign, node, &parsed.places, reader);
     }
-    if let Some(place) = lasting_place.filter(|_| reader.mistakes.is_empty())
+    if let Some(place) = lasting_place
+        && reader.mistakes.is_empty()
         && let Some(problem) = campaign.lasting_problem()
     {
         reader.note(problem.at(place));

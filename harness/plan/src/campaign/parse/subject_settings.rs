@@ -91,7 +91,10 @@ pub(super) fn take_named_levels(workload: &Node, subject: Option<&mut Subject>, 
     for direction in Direction::BOTH {
         let names = subject.levels.names(direction);
         let position = keys.iter().position(|(key, _)| key.name == direction.key());
-        let Some(position) = position.filter(|_| !names.is_empty()) else { continue };
+        let Some(position) = position else { continue };
+        if names.is_empty() {
+            continue;
+        }
         let (_, value) = keys.remove(position);
         let listed = |name: &str| names.contains(&name).then(|| name.to_owned());
         if let Some(name) = reader.word(&value, direction.key(), &join(names.iter().copied()), listed) {

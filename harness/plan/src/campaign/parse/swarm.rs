@@ -72,13 +72,18 @@ pub(super) fn read_swarm(
         reconciliation: read_words(&fields, "reconciliation", reader),
     };
 
-    for node in KEYS_AFFECTING_GUARANTEES.iter().filter_map(|key| fields.get(key)).filter(|_| !context.by_promise) {
-        let mistake =
-            Mistake::new(node.place, "varying this setting changes the cluster's guarantees, but `expect` is fixed");
-        reader.note(
-            mistake
-                .help("remove `expect`, so that each run is checked against the guarantees of its own configuration"),
-        );
+    if !context.by_promise {
+        for node in KEYS_AFFECTING_GUARANTEES.iter().filter_map(|key| fields.get(key)) {
+            let mistake = Mistake::new(
+                node.place,
+                "varying this setting changes the cluster's guarantees, but `expect` is fixed",
+            );
+            reader.note(
+                mistake.help(
+                    "remove `expect`, so that each run is checked against the guarantees of its own configuration",
+                ),
+            );
+        }
     }
     if reader.mistakes.len() > errors_before {
         return None;
@@ -90,7 +95,10 @@ pub(super) fn read_swarm(
         return None;
     }
 
-    if let (Some((lower, upper)), Some(faults)) = (swarm.nodes.filter(|_| context.zones.is_empty()), faults) {
+    if let Some((lower, upper)) = swarm.nodes
+        && context.zones.is_empty()
+        && let Some(faults) = faults
+    {
         // Every fault of the campaign must be possible in both the smallest and the largest
         // cluster.
         for nodes in [lower, upper] {
@@ -155,7 +163,9 @@ fn read_repairs(fields: &Fields<'_>, context: &SwarmContext<'_>, reader: &mut Re
     let needs = NEEDS_BLOCKING.into_iter().find(is_fixed);
     read_variants(items, reader, |item, reader| {
         let repair = fields.word_in(item, "read_repair", reader)?;
-        if let Some(checker) = needs.filter(|_| repair != ReadRepair::Blocking) {
+        if let Some(checker) = needs
+            && repair != ReadRepair::Blocking
+        {
             let message = format!("`{checker}` is expected to hold, but only blocking read repair guarantees it");
             let mistake = Mistake::new(item.place, message).allowed("blocking");
             reader.note(mistake.help(format!("remove this value, or expect `{checker}: any`")));

@@ -153,7 +153,7 @@ fn zones(plan: &Plan) -> FlowMap {
     zones.add_some("latency", plan.zones.have_latency().then(|| by_zone(&latencies)));
     let has_factors = !plan.zones.factors().is_empty();
     zones.add_some("replication", has_factors.then(|| by_zone(&|at| all[at].replication.unwrap_or(0).to_string())));
-    zones.add_some("failover", plan.zones.failover_ms.filter(|_| plan.runs_workload()).map(show_ms));
+    zones.add_some("failover", if plan.runs_workload() { plan.zones.failover_ms.map(show_ms) } else { None });
     zones
 }
 

@@ -182,7 +182,9 @@ impl<'a> Writer<'a> {
             }
         };
         for (_, nodes) in keys.0.iter_mut().filter(|(key, _)| key == "target") {
-            target.inspect(|target| *nodes = target.to_string());
+            if let Some(target) = target {
+                *nodes = target.to_string();
+            }
         }
         keys.add_some("for", is_lasting.then_some("forever"));
         keys.add_some("when", self.plan.triggers.get(id).map(trigger));

@@ -45,7 +45,8 @@ impl Operations {
         let mut operations = Operations::default();
         let mut count = |invoked: u64, completed: Option<u64>, outcome: Outcome| {
             if invoked < end {
-                operations.count(completed.filter(|_| outcome == Outcome::Ok).map(|at| at.saturating_sub(invoked)));
+                let succeeded = if outcome == Outcome::Ok { completed } else { None };
+                operations.count(succeeded.map(|at| at.saturating_sub(invoked)));
                 if case.faults.iter().any(|fault| (fault.from..fault.to).contains(&invoked)) {
                     operations.started_in_faults += 1;
                     operations.ok_in_faults += u64::from(outcome == Outcome::Ok);
@@ -53,7 +54,7 @@ impl Operations {
             }
         };
         // Workloads other than registers have only a recording.
-        let recording = case.recording.as_ref().filter(|_| case.history.operations.is_empty());
+        let recording = if case.history.operations.is_empty() { case.recording.as_ref() } else { None };
         match recording.and_then(|recording| recording.operations().ok()) {
             Some(recorded) => {
                 for operation in &recorded.all {

@@ -42,7 +42,10 @@ impl Volume {
     /// that became due. Callers do this before every operation, so no timer is needed.
     pub(in crate::disk) fn advance(&mut self, age: Duration, is_writable: bool) {
         self.age = age;
-        let Some(delay) = self.options.writeback.filter(|_| is_writable) else { return };
+        let Some(delay) = self.options.writeback else { return };
+        if !is_writable {
+            return;
+        }
         while let Some(&(since, ino)) = self.writeback_queue.first()
             && since + delay <= age
         {

@@ -137,8 +137,10 @@ fn own_claims(key: &KeySpec, path: &str) -> Vec<String> {
 fn check_map(keys: &[KeySpec], path: &str, site: &Site<'_>, confirmed: &mut BTreeSet<String>) {
     let mut with_unknown_key = site.document.clone();
     with_unknown_key.pointer_mut(&site.pointer).unwrap()[UNKNOWN_KEY] = json!(1);
-    let aliases = keys.iter().filter_map(|key| key.alias).filter(|_| site.format.lists_aliases);
-    let documented: BTreeSet<String> = keys.iter().map(|key| key.name).chain(aliases).map(str::to_owned).collect();
+    let mut documented: BTreeSet<String> = keys.iter().map(|key| key.name.to_owned()).collect();
+    if site.format.lists_aliases {
+        documented.extend(keys.iter().filter_map(|key| key.alias).map(str::to_owned));
+    }
     assert_eq!((site.format.listed_keys)(&with_unknown_key), documented, "the keys of `{path}`");
     for key in keys {
         let path = format!("{path}.{}", key.name);

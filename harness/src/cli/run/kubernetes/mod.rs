@@ -126,7 +126,7 @@ fn report(task: &Task, Finished { batch, matrix, error, .. }: Finished, mut outp
         None => {}
     }
 
-    let page = task.outputs.html.as_ref().filter(|_| !matrix.is_empty()).map(|page| page.to_string_lossy());
+    let page = if matrix.is_empty() { None } else { task.outputs.html.as_ref().map(|page| page.to_string_lossy()) };
     let code = report_merged(batch, &matrix, page.as_deref(), outputs, task.json);
     if matches!(error, Some(Error::Input(_))) && !is_violated { ExitCode::from(EXIT_USAGE) } else { code }
 }

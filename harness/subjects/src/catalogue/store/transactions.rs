@@ -113,7 +113,9 @@ impl<'a> Transaction<'a> {
     }
 
     fn read(&mut self, key: &'a str) -> Value {
-        if let Some((_, own)) = self.writes.get(key).filter(|_| !self.node.has(Flaw::IgnoresOwnWrites)) {
+        if let Some((_, own)) = self.writes.get(key)
+            && !self.node.has(Flaw::IgnoresOwnWrites)
+        {
             return own.clone();
         }
 

@@ -149,7 +149,7 @@ impl Etcd {
         let from = transfer[0].as_str().unwrap_or_default();
         let to = transfer[1].as_str().unwrap_or_default();
         let (found, compare) = self.snapshot(node, SortedSet::from_iter([from, to]), parse_balance).await?;
-        let amount = transfer[2].as_i64().filter(|_| from != to).unwrap_or(0);
+        let amount = if from == to { 0 } else { transfer[2].as_i64().unwrap_or(0) };
         let balance = |account: &str, change: i64| found[account].as_i64().unwrap_or(0).saturating_add(change).into();
         let changed = SortedMap::from_iter([(from, balance(from, -amount)), (to, balance(to, amount))]);
         self.write_if(node, &compare, changed, Value::Null).await
@@ -256,7 +256,7 @@ impl Session for Etcd {
                 Err(_) => self.ask(node, path, &body).await.ok()?,
             };
             let term = status.pointer("/header/raft_term")?.as_str()?.parse().ok();
-            term.filter(|_| status.get("leader") == status.pointer("/header/member_id"))
+            if status.get("leader") == status.pointer("/header/member_id") { term } else { None }
         }
         .boxed()
     }

@@ -51,7 +51,7 @@ impl Invocation {
         let is_excluded = |action: &str| self.is_gradle() && self.values("-x").any(|it| it == action);
         let is_action = |word: &String| {
             // A task of Gradle can have the path of its module.
-            let action = word.rsplit(':').next().filter(|_| self.is_gradle()).unwrap_or(word);
+            let action = if self.is_gradle() { word.rsplit(':').next().unwrap_or(word) } else { word };
             runner.actions.contains(&action) && !is_excluded(word)
         };
         let has_action = runner.actions.is_empty() || candidates.iter().any(is_action);
@@ -82,7 +82,10 @@ impl Invocation {
 
     /// Puts `wrapper` before this command, if the command names its program by a path.
     pub(super) fn wrap_path(&self, words: &mut Vec<String>, wrapper: &str) {
-        let Some(first) = self.arguments.first().filter(|_| self.path.contains('/')) else { return };
+        let Some(first) = self.arguments.first() else { return };
+        if !self.path.contains('/') {
+            return;
+        }
         if let Some(index) = words.iter().position(|word| *word == self.path) {
             words.insert(index, wrapper.to_owned());
         }
@@ -166,7 +169,9 @@ fn skip_options<'a>(mut arguments: &'a [String], directory: &mut PathBuf) -> &'a
         let name = option.split('=').next().unwrap_or_default();
         if DIRECTORY_OPTIONS.contains(&name) || VALUE_OPTIONS.contains(&name) {
             let value = option.get(name.len() + 1..).or_else(|| arguments.split_off_first().map(String::as_str));
-            directory.extend(value.filter(|_| DIRECTORY_OPTIONS.contains(&name)));
+            if DIRECTORY_OPTIONS.contains(&name) {
+                directory.extend(value);
+            }
         }
     }
     arguments

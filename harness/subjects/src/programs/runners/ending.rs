@@ -105,7 +105,11 @@ impl Ended<'_> {
         TestResults {
             passed: events.of(Kind::Passed).count() as u64 + events.unnamed_passes + u64::from(has_only_successes),
             skipped: events.of(Kind::Skipped).count() as u64 + events.unnamed_skips,
-            failed: events.of(Kind::Failed).filter(|_| !is_excluded).take(FAILED_TESTS_MAX).map(failure).collect(),
+            failed: if is_excluded {
+                Vec::new()
+            } else {
+                events.of(Kind::Failed).take(FAILED_TESTS_MAX).map(failure).collect()
+            },
             generates_load: events.has(Kind::Load) && !events.has(Kind::Suite),
         }
     }

@@ -256,7 +256,7 @@ impl<'a> Collector<'a> {
             let mut addition =
                 options.replace("{hooks}", &self.directories.hooks.to_string_lossy()).replace("{id}", &self.id);
             addition.push(if name.ends_with("PATH") { ':' } else { ' ' });
-            let earlier = value_of(name).or_else(|| stored_go_flags(&value_of).filter(|_| name == "GOFLAGS"));
+            let earlier = value_of(name).or_else(|| if name == "GOFLAGS" { stored_go_flags(&value_of) } else { None });
             variables
                 .push((name, earlier.map_or(addition[..addition.len() - 1].to_owned(), |it| addition.clone() + &it)));
             extend_assignments(words, name, &addition);

@@ -173,7 +173,10 @@ impl Format {
 
     /// Removes the banners of `count` commands that only printed the runner's version.
     pub(super) fn without_banners<'a>(&self, output: &'a str, count: usize) -> Cow<'a, str> {
-        self.banner.filter(|_| count > 0).map_or(output.into(), |banner| compile(banner).replacen(output, count, ""))
+        match self.banner {
+            Some(banner) if count > 0 => compile(banner).replacen(output, count, ""),
+            _ => output.into(),
+        }
     }
 
     fn last_summaries<'a>(&self, starts: usize, output: &'a str) -> Vec<Summary<'a>> {

@@ -112,7 +112,11 @@ pub(super) fn read_tap(output: &str, has_ended: bool, events: &mut Events) {
         point.kind == Kind::Skipped || duration.is_match(point.description) || is_fixture(point.description)
     });
     let name_of = |description: &str| {
-        let end = duration.find(description).filter(|_| has_durations).map_or(description.len(), |found| found.start());
+        let end = if has_durations && let Some(found) = duration.find(description) {
+            found.start()
+        } else {
+            description.len()
+        };
         description[..end].replace("\\#", "#").replace("\\\\", "\\")
     };
 
@@ -154,7 +158,9 @@ pub(super) fn read_tap(output: &str, has_ended: bool, events: &mut Events) {
         starts.entry(depth).or_insert(first_finding);
         let tally = tallies.entry(depth).or_default();
         tally.count += 1;
-        number.inspect(|number| *tally.numbers.entry(*number).or_default() += 1);
+        if let Some(number) = number {
+            *tally.numbers.entry(number).or_default() += 1;
+        }
 
         let name = name_of(description.trim_end_matches(" {"));
         let has_failed_subtest = findings[first_finding..].iter().any(|it| it.depth > depth && it.kind == Kind::Failed);
@@ -176,8 +182,12 @@ pub(super) fn read_tap(output: &str, has_ended: bool, events: &mut Events) {
     for finding in &findings {
         events.add(finding.kind, &finding.name, &finding.message);
     }
-    if has_ended && !has_bailed_out && events.has(Kind::Suite) {
-        tallies[&0].mismatch().inspect(|mismatch| events.add(Kind::Error, "", mismatch));
+    if has_ended
+        && !has_bailed_out
+        && events.has(Kind::Suite)
+        && let Some(mismatch) = tallies[&0].mismatch()
+    {
+        events.add(Kind::Error, "", &mismatch);
     }
 }
 

@@ -81,11 +81,13 @@ impl Agreement {
     pub(super) fn expect_change(&mut self, Context { plan, probe, .. }: Context<'_>, operation: &Operation) {
         let is_change = !is_read(&operation.verb, &operation.action) && operation.outcome.needs_success();
         let blocked = probe.injector.active_with(|_| false).blocked;
-        for key in plan.workload.keys(&operation.action).filter(|_| is_change) {
-            self.changed.insert(key.to_owned());
-            self.changed_under.remove(&key.to_owned());
-            if !blocked.is_empty() && matches!(operation.verb.as_str(), "write" | "add") {
-                self.changed_under.insert(key.to_owned(), blocked.clone());
+        if is_change {
+            for key in plan.workload.keys(&operation.action) {
+                self.changed.insert(key.to_owned());
+                self.changed_under.remove(&key.to_owned());
+                if !blocked.is_empty() && matches!(operation.verb.as_str(), "write" | "add") {
+                    self.changed_under.insert(key.to_owned(), blocked.clone());
+                }
             }
         }
     }
@@ -187,7 +189,7 @@ async fn settle_subject(context: Context<'_>, nodes: &[NodeId], planned_ms: u64,
 async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result<Vec<Copies>, Difference> {
     let Context { plan, environment, .. } = context;
     // The keys of a running workload never rest.
-    let pace = environment.pace().filter(|_| plan.runs_workload());
+    let pace = if plan.runs_workload() { environment.pace() } else { None };
     let only_steps = pace.is_some_and(|pace| pace.state().held_since.is_none());
     let operations = plan.steps.iter().filter_map(|step| step.operation()).filter(|it| it.verb != "scan");
     let inspected = plan.steps.iter().filter_map(|step| step.inspected_key());
@@ -211,9 +213,11 @@ async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
         environment.read_copies(node, keys).await.map_err(|reason| Difference::Unreadable { node, reason })
     };
     let copies: Vec<Copies> = join_all(nodes.iter().copied().map(read)).await.into_iter().collect::<Result<_, _>>()?;
-    match keys.first().filter(|_| copies.iter().all(|copies| copies.is_empty())) {
-        Some(key) => Err(Difference::NoReplica { key: (*key).to_owned() }),
-        None => Ok(copies),
+    match keys.first() {
+        Some(key) if copies.iter().all(|copies| copies.is_empty()) => {
+            Err(Difference::NoReplica { key: (*key).to_owned() })
+        }
+        _ => Ok(copies),
     }
 }
 

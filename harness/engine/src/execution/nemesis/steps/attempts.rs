@@ -188,7 +188,9 @@ impl<'a> Sender<'a> {
     /// Returns the values of a register in the replica of a node, or without a `key` the members in its view.
     async fn local_state(&self, node: NodeId, key: Option<&str>) -> Result<Value, String> {
         let Context { plan, environment, probe } = self.context;
-        if let Some(key) = key.filter(|_| environment.primitives().nodes_tell()) {
+        if let Some(key) = key
+            && environment.primitives().nodes_tell()
+        {
             let entry = probe.local_entry(node, key).await.map_err(|error| error.to_string())?;
             let values = Vec::from_iter(entry.and_then(|entry| entry.value).iter().flat_map(siblings));
             return values.iter().map(decode_value).collect::<Result<_, _>>().map(register);

@@ -108,7 +108,9 @@ impl<'a> Nemesis<'a> {
         if let missed @ Effect::Missed(_) = self.write_preloaded_keys(script).await? {
             script.record(0, missed, self.now());
         }
-        while let Some(step) = steps.get(position.index).filter(|_| !script.requests.has_given_up().get()) {
+        while let Some(step) = steps.get(position.index)
+            && !script.requests.has_given_up().get()
+        {
             environment.progress(position.index as u64, steps.len() as u64);
             script.reports.borrow_mut()[position.index].from = Some(self.now());
             if !matches!(step.task, Task::Await { .. } | Task::Sleep { .. }) {
@@ -125,7 +127,9 @@ impl<'a> Nemesis<'a> {
             script.record(position.index, effect, self.now());
             position.index += 1;
             position.planned_ms += step.nominal_ms();
-            environment.pace().inspect(|pace| pace.state().step_ms = Some(position.planned_ms));
+            if let Some(pace) = environment.pace() {
+                pace.state().step_ms = Some(position.planned_ms);
+            }
         }
 
         script.requests.cancel_all().await;

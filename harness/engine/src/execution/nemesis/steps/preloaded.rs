@@ -38,8 +38,9 @@ impl<'a> Nemesis<'a> {
                 outcome: IntendedOutcome::Ok,
                 returns: None,
             }));
-            step.operation()
-                .inspect(|operation| script.agreement.borrow_mut().expect_change(self.context(), operation));
+            if let Some(operation) = step.operation() {
+                script.agreement.borrow_mut().expect_change(self.context(), operation);
+            }
             let written = script.requests.complete(&step, via.clone(), self.limit_of(&step));
             if let Some(Effect::Missed(reason) | Effect::Violated(reason)) =
                 self.wait_for(self.begin_wait(0), written).await.transpose()?

@@ -163,7 +163,9 @@ impl<'a> Nemesis<'a> {
         let label = if let Task::Command(command) = &step.task { command.label.as_deref() } else { None };
         let previous = client.and_then(|client| latest.borrow().get(&client).cloned());
         let choice = self.with_known_target(step.node_choice().expect("a request has a node"));
-        step.operation().inspect(|operation| script.agreement.borrow_mut().expect_change(self.context(), operation));
+        if let Some(operation) = step.operation() {
+            script.agreement.borrow_mut().expect_change(self.context(), operation);
+        }
 
         let completion = script.requests.complete(step, choice, self.limit_of(step));
         let (handle, registration) = AbortHandle::new_pair();

@@ -20,7 +20,10 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
     let warmup = Calm { fault: first, time: 0..first.from, is_last: false };
     let calms = std::iter::once(&warmup).chain(&examination.calms);
     let long = Vec::from_iter(calms.filter(|calm| calm.time.end - calm.time.start > limit));
-    let last = long.last().filter(|_| checks_agreement(plan))?;
+    let last = long.last()?;
+    if !checks_agreement(plan) {
+        return None;
+    }
 
     let mut state = State::new(setup(plan));
     let mut differences = Differences::new(Topic::from_plan(plan) == Some(Topic::Views));
@@ -66,9 +69,11 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
 pub(super) fn differs_at_end(Examination { run, plan, .. }: &Examination<'_, '_>) -> bool {
     let mut state = State::new(setup(plan));
     let mut differences = Differences::new(Topic::from_plan(plan) == Some(Topic::Views));
-    for update in run.records.observations.iter().filter(|_| checks_agreement(plan)).map(Observation::for_checkers) {
-        state.apply(&update);
-        differences.follow(&state, &update);
+    if checks_agreement(plan) {
+        for update in run.records.observations.iter().map(Observation::for_checkers) {
+            state.apply(&update);
+            differences.follow(&state, &update);
+        }
     }
     differences.ages(&state).next().is_some()
 }

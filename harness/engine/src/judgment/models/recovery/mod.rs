@@ -220,7 +220,9 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
             service.times.iter().any(Option::is_some) || Topic::from_plan(examination.plan) == Some(Topic::Views);
         let times = examination.calms.iter().zip(service.times).filter_map(|(calm, time)| Some((calm.fault, time?)));
         let longest = times.max_by_key(|(_, time)| *time);
-        longest.inspect(|(_, time)| verdict.count("outage_max_ms", time.ms));
+        if let Some((_, time)) = longest {
+            verdict.count("outage_max_ms", time.ms);
+        }
         let longest = longest.filter(|(_, time)| time.ms >= OUTAGE_MIN_MS);
         let longest = longest.map(|(fault, time)| format!(" The longest outage lasted {time}, after {}.", fault.id));
         let faults = counted(run.case.faults.len() as u64, "fault");
@@ -248,7 +250,9 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
     verdict.liveness = true;
     verdict.operations.extend(first.operation);
     verdict.count(DAMAGED_AT, first.since / NS_PER_MS);
-    first.differed_at.inspect(|time| verdict.count(DIFFERED_AT, time / NS_PER_MS));
+    if let Some(time) = first.differed_at {
+        verdict.count(DIFFERED_AT, time / NS_PER_MS);
+    }
     verdict.count(OVERDUE_AT, first.until / NS_PER_MS);
     Some(verdict.because(
         Judgement::Violated,
@@ -271,8 +275,8 @@ pub(crate) fn times(run: &Run<'_>) -> Vec<RecoveryTimes> {
     Vec::from_iter(observed.map(|(calm, (service, agreement))| RecoveryTimes {
         fault: calm.fault.id.clone(),
         service,
-        views: agreement.filter(|_| has_views),
-        convergence: agreement.filter(|_| !has_views),
+        views: if has_views { agreement } else { None },
+        convergence: if has_views { None } else { agreement },
     }))
 }
 
@@ -307,7 +311,10 @@ impl LastingOutage {
     }
 
     pub(crate) fn of(run: &Run<'_>) -> Option<LastingOutage> {
-        let examination = Examination::of(run).filter(|_| !run.case.faults.is_empty())?;
+        let examination = Examination::of(run)?;
+        if run.case.faults.is_empty() {
+            return None;
+        }
         let mut damages = outages::examine(&examination).damages;
         damages.extend(refusals::examine(&examination));
         examination.rank(&mut damages);

@@ -11,7 +11,10 @@ const FAILURES_MIN: usize = 10;
 
 pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a>> {
     let Examination { run, plan, .. } = *examination;
-    let first_fault = run.case.faults.iter().map(|fault| fault.from).min().filter(|_| plan.runs_workload())?;
+    let first_fault = run.case.faults.iter().map(|fault| fault.from).min()?;
+    if !plan.runs_workload() {
+        return None;
+    }
     let fault = run.case.faults.iter().max_by_key(|fault| fault.to)?;
     let mut writes = run.workload_spans();
     writes.retain(|span| is_write(plan, span));

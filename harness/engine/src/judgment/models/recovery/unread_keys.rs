@@ -12,7 +12,10 @@ use crate::record::{ReplyError, Service, Span, final_reads_from};
 pub(super) fn examine<'a>(examination: &Examination<'_, 'a>, service: &Service) -> Option<Damage<'a>> {
     let Examination { run, plan, limit, .. } = *examination;
     // The replicas of Hearsay's own nodes are scanned instead.
-    let from = final_reads_from(run.case).filter(|_| !plan.abilities().lists_entries)?;
+    let from = final_reads_from(run.case)?;
+    if plan.abilities().lists_entries {
+        return None;
+    }
     let fault = run.case.faults.iter().max_by_key(|fault| fault.to)?;
 
     // The reads of each key through all nodes together, and through single nodes.

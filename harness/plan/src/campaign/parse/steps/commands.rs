@@ -55,11 +55,13 @@ impl Parser<'_> {
         if let Some(node) = fields.get("wait").filter(|node| label.is_some() && node.value == Value::Bool(true)) {
             return self.refuse(node.place, "a command with `as` runs in the background", "remove `wait` or `as`");
         }
-        if let Some(node) = fields.get("as").filter(|_| key.name == "check" || fields.get("within").is_some()) {
+        if let Some(node) = fields.get("as")
+            && (key.name == "check" || fields.get("within").is_some())
+        {
             let message = "a command with `as` may be canceled, so it can be neither a check nor repeated";
             return self.refuse(node.place, message, "use `wait: false` instead of `as`, and later `wait: finished`");
         }
-        let round = self.round.filter(|_| inject.as_deref().is_some_and(uses_round));
+        let round = if inject.as_deref().is_some_and(uses_round) { self.round } else { None };
 
         let relative =
             fields.get("directory").map_or(Some("."), |node| self.reader.text(node, "directory", "a path"))?;

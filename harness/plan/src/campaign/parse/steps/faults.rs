@@ -113,7 +113,8 @@ impl Parser<'_> {
         self.check_fault(key, &parameters, &fault, scripted.when.as_ref())?;
 
         let is_over = ends_at_once(&fault, self.context.subject.as_deref());
-        match (fields.get("for").filter(|_| !is_lasting), fields.get("wait")) {
+        let duration_node = if is_lasting { None } else { fields.get("for") };
+        match (duration_node, fields.get("wait")) {
             (Some(node), _) if is_over => {
                 return self.refuse(
                     node.place,
@@ -128,7 +129,7 @@ impl Parser<'_> {
             _ => {}
         }
 
-        let emptied = fault.empties().first().copied().filter(|_| matches!(fault.kind(), "wipe" | "restore"));
+        let emptied = if matches!(fault.kind(), "wipe" | "restore") { fault.empties().first().copied() } else { None };
         let node = emptied.or(fault.replaced_node()).map(NodeChoice::Node);
         let earlier = node.and_then(|node| self.single_out(key, target.as_ref().unwrap_or(&node)));
         // That may have added faults.
@@ -169,8 +170,8 @@ impl Parser<'_> {
             let (_, step) = self.backups.remove(position);
             self.steps[step].task = Task::Backup { fault: scripted.id.clone() };
         }
-        if let Some(subject) =
-            self.context.subject.as_deref_mut().filter(|_| ["power-cut", "replace"].contains(&fault.kind()))
+        if let Some(subject) = self.context.subject.as_deref_mut()
+            && ["power-cut", "replace"].contains(&fault.kind())
         {
             subject.choose_silent_power_cuts(None);
         }
@@ -204,8 +205,9 @@ impl Parser<'_> {
                 );
             }
         };
-        if let Some(node) =
-            entry(parameters, "from").filter(|_| has_moving_target && ["partition", "links"].contains(&name))
+        if let Some(node) = entry(parameters, "from")
+            && has_moving_target
+            && ["partition", "links"].contains(&name)
         {
             return self.refuse(
                 node.place,
@@ -311,7 +313,9 @@ impl Parser<'_> {
         if let Some((message, help)) = crate::subject_faults::problem(fault, &fault.processes(), subject) {
             return self.refuse(key.place, message, &help);
         }
-        if let Some(node) = entry(parameters, "drift").filter(|_| subject.is_some()) {
+        if let Some(node) = entry(parameters, "drift")
+            && subject.is_some()
+        {
             return self.refuse(node.place, "the clocks of a subject cannot drift", "remove `drift`");
         }
         if let Some(problem) = fault.problems(DURATION_MAX_MS).pop() {
@@ -342,7 +346,9 @@ impl Parser<'_> {
     }
 
     pub(super) fn report_unused_backups(&mut self) {
-        if let Some(&(node, step)) = self.backups.first().filter(|_| self.reader.mistakes.is_empty()) {
+        if let Some(&(node, step)) = self.backups.first()
+            && self.reader.mistakes.is_empty()
+        {
             let help = format!("add a later step `restore: {node}`, or remove this step");
             self.refuse::<()>(self.places[step], "no step restores this backup", &help);
         }

@@ -182,7 +182,9 @@ impl Parser<'_> {
         let item = with_parameters(item);
         let subject = self.context.subject.as_deref();
         let is_repair = entry(&item, "repair").is_some() && subject.is_some_and(Subject::has_repair_command);
-        if let Some(error) = crate::subject_faults::name_used_as_kind(&item, subject).filter(|_| !is_repair) {
+        if let Some(error) = crate::subject_faults::name_used_as_kind(&item, subject)
+            && !is_repair
+        {
             let name = entries(&item).first().map_or("", |(key, _)| &key.name);
             self.reader.note(error.help(format!("write `custom: {{name: {name}, target: n1}}`")));
             return None;

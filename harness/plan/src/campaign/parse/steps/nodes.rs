@@ -72,7 +72,9 @@ impl Parser<'_> {
     }
 
     pub(super) fn report_unused_configuration(&mut self) {
-        if let Some(index) = unused_configuration(&self.steps).filter(|_| self.reader.mistakes.is_empty()) {
+        if let Some(index) = unused_configuration(&self.steps)
+            && self.reader.mistakes.is_empty()
+        {
             let message = "the parameters apply at the next start of the node, but no later step starts it";
             self.refuse::<()>(self.places[index], message, "add a step such as `leave: {target: n1, for: 1s}`");
         }

@@ -58,9 +58,12 @@ fn argument_keys(arguments: Arguments) -> &'static [KeySpec] {
 /// Converts the value of `returns`. The results of a custom operation and the keys in a transaction may be strings.
 fn expected_result(verb: &str, node: &Node) -> Value {
     let mut result = if verb == "call" { json_of(node) } else { result_of(node) };
-    for key in result.as_array_mut().into_iter().flatten().filter(|_| verb == "txn").filter_map(|step| step.get_mut(1))
+    if verb == "txn"
+        && let Some(steps) = result.as_array_mut()
     {
-        *key = key.as_str().map_or_else(|| key.to_string(), str::to_owned).into();
+        for key in steps.iter_mut().filter_map(|step| step.get_mut(1)) {
+            *key = key.as_str().map_or_else(|| key.to_string(), str::to_owned).into();
+        }
     }
     result
 }
