@@ -179,7 +179,7 @@ pub(super) fn assign_members(
             Fault::Partition { .. } | Fault::Links { .. } if follows_zone => between_zones.push(assigned.len()),
             fault if follows_zone => {
                 let available = &members.present - &busy_nodes(0);
-                if !aim_within_zone(fault, (cluster.zones, &zones), &available, &mut rng) {
+                if !aim_within_zone(fault, cluster.zones, &zones, &available, &mut rng) {
                     continue;
                 }
             }
@@ -251,7 +251,8 @@ pub(super) fn assign_members(
 /// affects all of them. Returns `false` if there are none.
 fn aim_within_zone(
     fault: &mut Fault,
-    (initial, current): (&Zones, &Zones),
+    initial: &Zones,
+    current: &Zones,
     available: &BTreeSet<NodeId>,
     rng: &mut impl rand::Rng,
 ) -> bool {

@@ -99,7 +99,8 @@ fn zones_text(scenario: &Scenario) -> String {
 }
 
 /// Returns the YAML text of the campaign, without expectations.
-fn text(scenario: &Scenario, (workload, keys): (&str, &str), clocks_off: bool) -> String {
+fn text(scenario: &Scenario, load: (&str, &str), clocks_off: bool) -> String {
+    let (workload, keys) = load;
     let configuration = &scenario.configuration;
     let keys = match keys.split_once(", delete") {
         Some((others, _)) if !scenario.deletes => format!("{others}}}"),

@@ -72,18 +72,19 @@ pub fn render_judgement(
     problems: &[Problem],
     outcome: Outcome,
 ) -> String {
-    render_judgement_with_keys((title, notes), results, None, problems, outcome)
+    render_judgement_with_keys(title, notes, results, None, problems, outcome)
 }
 
 /// Works like [`render_judgement`], and lists the violating keys if the user asked for them.
 pub fn render_judgement_with_keys(
-    (title, notes): (&str, &[String]),
+    title: &str,
+    notes: &[String],
     results: &Results,
     keys: Option<&[KeyViolation]>,
     problems: &[Problem],
     outcome: Outcome,
 ) -> String {
-    Layout::terminal().judgement((title, notes), results, keys, problems, outcome)
+    Layout::terminal().judgement(title, notes, results, keys, problems, outcome)
 }
 
 /// Renders verdicts that have no expectations, at the terminal's width. `found` is the worst of
@@ -128,7 +129,8 @@ impl Layout {
 
     fn judgement(
         self,
-        (title, notes): (&str, &[String]),
+        title: &str,
+        notes: &[String],
         results: &Results,
         keys: Option<&[KeyViolation]>,
         problems: &[Problem],

@@ -46,7 +46,8 @@ impl AddressBook {
         }
     }
 
-    pub(crate) fn of_pair(&self, (from, to): Pair) -> (Ipv4Addr, Ipv4Addr) {
+    pub(crate) fn of_pair(&self, pair: Pair) -> (Ipv4Addr, Ipv4Addr) {
+        let (from, to) = pair;
         (self.of(from), self.of(to))
     }
 

@@ -269,10 +269,11 @@ impl System for Cluster {
 
     fn client(
         &self,
-        (slot, slots): (u64, u64),
+        share: (u64, u64),
         settings: ClientSettings,
         operations: VecDeque<PlannedOperation>,
     ) -> NodeClient {
+        let (slot, slots) = share;
         let process = ClientProcess::new(slot, slots, settings, operations);
         NodeClient::new(
             process,

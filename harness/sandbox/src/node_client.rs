@@ -37,7 +37,8 @@ impl Client for NodeClient {
         self.process.withdraw();
     }
 
-    async fn call(&mut self, (node, request): Self::Call, timeout: Duration) -> Line {
+    async fn call(&mut self, call: Self::Call, timeout: Duration) -> Line {
+        let (node, request) = call;
         if self.process.schedule().step().is_some_and(|step| step.renews_connection) {
             self.connections.discard(node);
         }

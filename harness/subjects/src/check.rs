@@ -54,7 +54,7 @@ pub async fn check(
     sandbox: &Sandbox,
     within: Duration,
 ) -> Result<Duration, Trouble> {
-    check_workloads((plan, &[]), directory, sandbox, within).await
+    check_workloads(plan, &[], directory, sandbox, within).await
 }
 
 /// Works like [`check`], and also sends the requests that the workloads of some other plans need.
@@ -62,18 +62,20 @@ pub async fn check(
 /// # Errors
 /// Returns the first failure.
 pub async fn check_workloads(
-    (plan, others): (&Plan, &[Plan]),
+    plan: &Plan,
+    others: &[Plan],
     directory: &RunDirectory,
     sandbox: &Sandbox,
     within: Duration,
 ) -> Result<Duration, Trouble> {
-    let result = start_and_probe((plan, others), directory, sandbox, within).await;
+    let result = start_and_probe(plan, others, directory, sandbox, within).await;
     let result = result.map_err(|trouble| crate::redaction::redacted_check_error(plan, trouble));
     result.map_err(|trouble| Trouble { message: NodeRoles::of(plan).label(&trouble.message), ..trouble })
 }
 
 async fn start_and_probe(
-    (plan, others): (&Plan, &[Plan]),
+    plan: &Plan,
+    others: &[Plan],
     directory: &RunDirectory,
     sandbox: &Sandbox,
     within: Duration,
@@ -168,7 +170,7 @@ async fn test_promises(first: &Plan, others: &[Plan], cluster: &Cluster) -> Resu
         // A system may refuse to store another data type under the same key.
         let key = if *workload == first.workload { KEY.to_owned() } else { format!("{KEY}-{}", workload.name()) };
         let has_local_reads = plan.has_local_reads() && subject.client.program().is_some();
-        write_and_read(cluster, (workload, &key), has_local_reads).await.map_err(|trouble| Trouble {
+        write_and_read(cluster, workload, &key, has_local_reads).await.map_err(|trouble| Trouble {
             message: format!("in the `{}` workload, {}", workload.name(), trouble.message),
             ..trouble
         })?;
@@ -188,7 +190,8 @@ async fn test_promises(first: &Plan, others: &[Plan], cluster: &Cluster) -> Resu
 
 async fn write_and_read(
     cluster: &Cluster,
-    (workload, key): (&WorkloadSpec, &str),
+    workload: &WorkloadSpec,
+    key: &str,
     has_local_reads: bool,
 ) -> Result<(), Trouble> {
     let mut session = cluster.operator.prober.session();

@@ -118,7 +118,7 @@ impl ClientSide {
 
     /// Asks a node for its local state. `timeout` applies to each request.
     pub async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply {
-        self.inspector.inspect(&self.prober, node, (topic, keys), timeout).await
+        self.inspector.inspect(&self.prober, node, topic, keys, timeout).await
     }
 
     /// Reads some keys at one node, without the other nodes if the client can do that.

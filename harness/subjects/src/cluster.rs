@@ -211,7 +211,7 @@ impl Cluster {
         });
 
         let clients = ClientSide::new(plan, prober);
-        let programs = Programs::new((plan, directory), &operator, &assertions)?;
+        let programs = Programs::new(plan, directory, &operator, &assertions)?;
         let volume_notes = crate::services::notes_on_shared_volumes(plan, &operator.places);
         let cluster =
             Cluster { network, nodes, operator, stored, clients, programs, assertions, plain_disks, volume_notes };

@@ -16,7 +16,7 @@ use crate::request::Request;
 impl Inspector {
     /// Reads the replica of a node with `read-local`.
     pub(crate) async fn read_replica(&self, prober: &Prober, node: NodeId, keys: &[&str]) -> Result<Copies, String> {
-        let items = match self.inspect(prober, node, (Topic::Replicas, keys), timeout(prober)).await {
+        let items = match self.inspect(prober, node, Topic::Replicas, keys, timeout(prober)).await {
             Reply::Items(items) => items,
             Reply::Silent(reason) | Reply::Invalid(reason) => return Err(reason),
         };

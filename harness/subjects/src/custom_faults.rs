@@ -27,7 +27,8 @@ impl SubjectOperator {
     pub(crate) async fn run_custom(
         &self,
         node: NodeId,
-        (name, fault): (&str, &CustomFault),
+        name: &str,
+        fault: &CustomFault,
         step: Step,
         arguments: &[String],
     ) -> Result<String, String> {
@@ -37,7 +38,7 @@ impl SubjectOperator {
         let output =
             Output::append_to(&self.log.with_file_name(&log), &format!("{name}: {key}")).map_err(cannot_run)?;
         let status =
-            self.execute(node, fault, (arguments, None), (&output, None), |_, _| {}).await.map_err(cannot_run)?;
+            self.execute(node, fault, arguments, None, (&output, None), |_, _| {}).await.map_err(cannot_run)?;
         let text = self.redact(&output.text().unwrap_or_default());
         let failure = match status {
             Some(status) if status.success() => {
@@ -55,10 +56,12 @@ impl SubjectOperator {
         &self,
         node: NodeId,
         fault: &CustomFault,
-        (arguments, directory): (&[String], Option<&Path>),
-        (output, errors): (&Output, Option<&Output>),
+        arguments: &[String],
+        directory: Option<&Path>,
+        outputs: (&Output, Option<&Output>),
         prepare: impl FnOnce(&mut Vec<String>, &mut BTreeMap<String, String>),
     ) -> io::Result<Option<ExitStatus>> {
+        let (output, errors) = outputs;
         let pid = if fault.run_on == RunOn::Node { self.nodes.pid_on_node(node) } else { self.nodes.pid(node) };
         let arguments = with_pid(arguments, pid)
             .ok_or_else(|| io::Error::other(format!("it uses `{{pid}}`, but {node} is not running")))?;

@@ -45,7 +45,8 @@ impl Inspector {
         &self,
         prober: &Prober,
         node: NodeId,
-        (topic, keys): (Topic, &[&str]),
+        topic: Topic,
+        keys: &[&str],
         timeout: Duration,
     ) -> Reply {
         let (data, f, keys) = match topic {

@@ -101,7 +101,7 @@ impl Operator for SubjectOperator {
             return Some(std::future::ready(Err(format!("the subject has no fault `{name}` for this node."))).boxed());
         };
         let arguments = if step == Step::Inject { &fault.inject } else { fault.heal.as_ref()? };
-        Some(self.run_custom(node, (name, fault), step, arguments).boxed())
+        Some(self.run_custom(node, name, fault, step, arguments).boxed())
     }
 
     fn use_upgrade(&self, node: NodeId) -> Result<(), String> {

@@ -43,9 +43,10 @@ impl Version {
         &mut self,
         sandbox: &Sandbox,
         node: NodeId,
-        (data, files): &(String, String),
+        mounts: &(String, String),
         shared: &[&Path],
     ) -> anyhow::Result<()> {
+        let (data, files) = mounts;
         let Some(reference) = &self.subject.image else { return Ok(()) };
         let found = image::cached(reference, &self.subject.folder)?;
         let configured =

@@ -40,7 +40,7 @@ pub(super) struct Race<'a, R> {
 }
 
 impl<'a, R> Race<'a, R> {
-    pub(super) fn new((repeats, needed): (u32, u32), until: Option<Instant>, cancelled: &'a [AtomicBool]) -> Self {
+    pub(super) fn new(repeats: u32, needed: u32, until: Option<Instant>, cancelled: &'a [AtomicBool]) -> Self {
         let candidates = cancelled.iter().map(|_| Runs { started: 0, missed: 0, shown: Vec::new() }).collect();
         Race { repeats, needed, until, candidates, cancelled }
     }
@@ -110,7 +110,7 @@ mod tests {
     fn the_first_accepted_candidate_wins_and_cancels_the_later_ones() {
         let cancelled = [(); 4].map(|()| AtomicBool::new(false));
         let flags = || cancelled.each_ref().map(|flag| flag.load(Ordering::Relaxed));
-        let mut race = Race::new((2, 2), None, &cancelled);
+        let mut race = Race::new(2, 2, None, &cancelled);
         assert_eq!([(); 3].map(|()| race.next_job()), [Some(0), Some(1), Some(2)]);
 
         race.receive(Some((2, Some('a'))), 0);

@@ -57,7 +57,7 @@ pub struct RealProcesses {
 impl RealProcesses {
     /// Creates a trial that runs `program` in the existing directory `folder`. Out of `repeats`
     /// runs of a plan, `needed` must reproduce the anomaly.
-    pub fn new(program: PathBuf, (repeats, needed): (u32, u32), until: Option<Instant>, folder: PathBuf) -> Self {
+    pub fn new(program: PathBuf, repeats: u32, needed: u32, until: Option<Instant>, folder: PathBuf) -> Self {
         assert!((1..=repeats).contains(&needed), "`needed` must be between 1 and `repeats`");
         RealProcesses {
             program,
@@ -115,7 +115,7 @@ impl RealProcesses {
     /// Runs the candidates in parallel, until the first that reproduces the anomaly is known.
     pub fn race(&self, candidates: &[Plan], anomaly: &Anomaly) -> RaceResult {
         let cancelled = Vec::from_iter(candidates.iter().map(|_| AtomicBool::new(false)));
-        let mut race = Race::new((self.repeats, self.needed), self.until, &cancelled);
+        let mut race = Race::new(self.repeats, self.needed, self.until, &cancelled);
         self.workers()
             .run(&mut race, |index, _| (index, self.try_once(&candidates[index], anomaly, &cancelled[index])));
 
@@ -315,7 +315,7 @@ mod tests {
         for (repeats, needed, shown, made) in [(3, 1, true, 2), (3, 2, false, 3), (4, 2, true, 4), (5, 3, false, 5)] {
             let scratch_dir = tempfile::tempdir().unwrap();
             let program = fake_hearsay(scratch_dir.path(), &plan, script);
-            let real = RealProcesses::new(program, (repeats, needed), None, scratch_dir.path().to_owned());
+            let real = RealProcesses::new(program, repeats, needed, None, scratch_dir.path().to_owned());
             assert_eq!(real.shows(&plan, &stale_read()).is_some(), shown, "{needed} of {repeats}");
             assert_eq!(runs(scratch_dir.path()), made, "{needed} of {repeats}");
         }
@@ -325,12 +325,8 @@ mod tests {
     fn a_stored_run_counts_only_for_its_own_plan() {
         let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
-        let real = RealProcesses::new(
-            fake_hearsay(scratch_dir.path(), &plan, ""),
-            (1, 1),
-            None,
-            scratch_dir.path().to_owned(),
-        );
+        let real =
+            RealProcesses::new(fake_hearsay(scratch_dir.path(), &plan, ""), 1, 1, None, scratch_dir.path().to_owned());
         let real = real.with_original_run(plan.clone(), scratch_dir.path().join("made/latest"));
         assert!(real.shows(&plan, &stale_read()).is_some());
         assert!(real.shows(&plan.changed(|plan| plan.faults.clear()), &stale_read()).is_none());
@@ -345,7 +341,7 @@ mod tests {
         let script = "if mkdir first 2> /dev/null\nthen until [ \"$(wc -l < runs)\" = 3 ]; do sleep 0.01; done\n\
                       mkdir -p \"$last\"; cp -r made/. \"$last\"\nelse exec tail -f /dev/null\nfi";
         let program = fake_hearsay(scratch_dir.path(), &plan, script);
-        let real = RealProcesses::new(program, (3, 1), None, scratch_dir.path().to_owned()).with_at_once(3);
+        let real = RealProcesses::new(program, 3, 1, None, scratch_dir.path().to_owned()).with_at_once(3);
         assert!(real.shows(&plan, &stale_read()).is_some());
         assert_eq!(runs(scratch_dir.path()), 3);
     }
@@ -355,10 +351,10 @@ mod tests {
         let plan = make_plan(&hearsay_plan::campaign::load("stale-reads").unwrap(), 4);
         let scratch_dir = tempfile::tempdir().unwrap();
         let program = fake_hearsay(scratch_dir.path(), &plan, "echo no sandbox here >&2; exit 70");
-        let real = RealProcesses::new(program, (1, 1), None, scratch_dir.path().to_owned());
+        let real = RealProcesses::new(program, 1, 1, None, scratch_dir.path().to_owned());
         assert!(real.shows(&plan, &stale_read()).is_none());
         assert_eq!(real.broken().as_deref(), Some("no sandbox here"));
-        let real = RealProcesses::new(scratch_dir.path().join("nothing"), (1, 1), None, scratch_dir.path().to_owned());
+        let real = RealProcesses::new(scratch_dir.path().join("nothing"), 1, 1, None, scratch_dir.path().to_owned());
         assert!(real.shows(&plan, &stale_read()).is_none());
         assert!(real.broken().unwrap().starts_with("cannot run "));
     }
@@ -369,7 +365,7 @@ mod tests {
         let scratch_dir = tempfile::tempdir().unwrap();
         let program = fake_hearsay(scratch_dir.path(), &plan, "exec tail -f /dev/null");
         let until = Instant::now().checked_add(Duration::from_secs(1));
-        let real = RealProcesses::new(program, (3, 1), until, scratch_dir.path().to_owned());
+        let real = RealProcesses::new(program, 3, 1, until, scratch_dir.path().to_owned());
         assert!(real.shows(&plan, &stale_read()).is_none());
         // The deadline may pass before the first run has counted itself.
         assert!(runs(scratch_dir.path()) <= 1);

@@ -71,7 +71,8 @@ impl<'a> Search<'a> {
         trial: &'a dyn Trial,
         anomaly: &'a Anomaly,
         plan: &Plan,
-        (jobs, seeds): (usize, u64),
+        jobs: usize,
+        seeds: u64,
         budget: Budget,
         on_kept: &'a (dyn Fn(&Plan, u64) + Sync),
     ) -> Option<Search<'a>> {

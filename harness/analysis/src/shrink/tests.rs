@@ -31,7 +31,7 @@ fn report(plan: &Plan) -> RunReport {
 fn shrunk(plan: &Plan, jobs: usize, budget: Budget) -> (Plan, Ended, u64) {
     let simulator = Simulator::default();
     let anomaly = stale_read();
-    let mut search = Search::begin(&simulator, &anomaly, plan, (jobs, 1), budget, &|_, _| {}).unwrap();
+    let mut search = Search::begin(&simulator, &anomaly, plan, jobs, 1, budget, &|_, _| {}).unwrap();
     search.run();
     let tried = search.tried();
     let (plan, ended) = search.into_plan(&anomaly);
@@ -69,7 +69,7 @@ fn replicas_that_stay_unequal_need_one_write_that_one_of_them_missed() {
     original.operations.retain(|operation| operation.at_ms < healed_ms);
     let anomaly = Anomaly::Violation { checker: "convergence".to_owned(), kind: "not-equal".to_owned() };
     let simulator = Simulator::default();
-    let mut search = Search::begin(&simulator, &anomaly, &original, (2, 1), NO_LIMIT, &|_, _| {}).unwrap();
+    let mut search = Search::begin(&simulator, &anomaly, &original, 2, 1, NO_LIMIT, &|_, _| {}).unwrap();
     search.run();
     let (small, ended) = search.into_plan(&anomaly);
     let size = PlanSize::from_plan(&small);
@@ -114,7 +114,7 @@ fn an_interrupted_search_returns_the_best_plan_so_far() {
     let anomaly = stale_read();
     let stop = Arc::new(AtomicBool::new(false));
     let on_kept = |plan: &Plan, _| stop.store(plan.operations.len() < original.operations.len(), Ordering::Relaxed);
-    let mut search = Search::begin(&simulator, &anomaly, &original, (1, 1), NO_LIMIT, &on_kept).unwrap();
+    let mut search = Search::begin(&simulator, &anomaly, &original, 1, 1, NO_LIMIT, &on_kept).unwrap();
     search.end_on(Arc::clone(&stop));
     search.run();
     assert_eq!(search.kept(), 1, "nothing is tried after the first smaller plan");
@@ -129,9 +129,9 @@ fn a_different_anomaly_does_not_count() {
     let original = stale_reads(4);
     let other = Anomaly::Violation { checker: "monotonic-reads".to_owned(), kind: "thin-air".to_owned() };
     let simulator = Simulator::default();
-    assert!(Search::begin(&simulator, &other, &original, (1, 2), NO_LIMIT, &|_, _| {}).is_none());
+    assert!(Search::begin(&simulator, &other, &original, 1, 2, NO_LIMIT, &|_, _| {}).is_none());
     let gone = Anomaly::NodeDied { words: String::new() };
-    assert!(Search::begin(&simulator, &gone, &original, (1, 1), NO_LIMIT, &|_, _| {}).is_none());
+    assert!(Search::begin(&simulator, &gone, &original, 1, 1, NO_LIMIT, &|_, _| {}).is_none());
 }
 
 #[test]

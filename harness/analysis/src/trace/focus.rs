@@ -101,7 +101,8 @@ pub enum FocusError {
 /// Returns an error if the run has no matching operation, key or violation.
 pub fn find_focus(
     around: &Around,
-    (at, window): (Option<u64>, Option<u64>),
+    at: Option<u64>,
+    window: Option<u64>,
     case: &Case,
     report: &RunReport,
     timeout: u64,

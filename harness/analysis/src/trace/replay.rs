@@ -15,7 +15,7 @@ use super::{Around, Chart, render_svg, tell};
 
 /// Writes the SVG diagram of the first violation of a stored run.
 pub fn draw(run: &Path, diagram: &Path) -> Result<(), ReplayError> {
-    let chart = chart_of(run, Around::FirstViolation, (None, None))?;
+    let chart = chart_of(run, Around::FirstViolation, None, None)?;
     write_atomically(diagram, render_svg(&chart).as_bytes()).map_err(input_error)
 }
 
@@ -36,11 +36,7 @@ fn input_error(error: impl ToString) -> ReplayError {
 
 /// Builds the chart of a stored run or a plan file. `at` and `window` are the center and the
 /// radius, in nanoseconds, of an interval in which all activity on the key is shown.
-pub fn chart_of(
-    run: &Path,
-    mut around: Around,
-    (at, window): (Option<u64>, Option<u64>),
-) -> Result<Chart, ReplayError> {
+pub fn chart_of(run: &Path, mut around: Around, at: Option<u64>, window: Option<u64>) -> Result<Chart, ReplayError> {
     let recorded = TraceInput::load(run)?;
     let plan = &recorded.plan;
     plan.can_be_simulated().map_err(|reason| {
@@ -75,7 +71,7 @@ pub fn chart_of(
     }
 
     let timeout = u64::try_from(Load::from_plan(plan).timeout().as_nanos()).unwrap_or(u64::MAX);
-    let focus = find_focus(&around, (at, window), case, &report, timeout).map_err(input_error)?;
+    let focus = find_focus(&around, at, window, case, &report, timeout).map_err(input_error)?;
     let watch = Watch { tape: Some(Trace::of(focus.keys.iter().cloned())), ..Watch::default() };
     let traced = simulate_with(plan, Settings::default(), watch);
     if traced.run_hash() != simulated.run_hash() {

@@ -393,25 +393,27 @@ impl<'a> RowBuilder<'a> {
         let Some((operation, client, node)) = self.columns_of(call) else { return };
         let arrives = self.index.request_arrivals.get(&call).copied();
         let asked = self.index.invocations.get(&operation).map(labels::invocation).unwrap_or_default();
-        self.add_arrow(time, (client, node), arrives, (MessageRef::Request(call), Tone::Client), &asked);
+        self.add_arrow(time, (client, node), arrives, MessageRef::Request(call), Tone::Client, &asked);
     }
 
     fn add_response(&mut self, time: u64, call: u64) {
         let Some((_, client, node)) = self.columns_of(call) else { return };
         let arrives = self.index.response_arrivals.get(&call).copied();
         let text = self.index.replies.get(&call).cloned().unwrap_or_default();
-        self.add_arrow(time, (node, client), arrives, (MessageRef::Response(call), Tone::Client), &text);
+        self.add_arrow(time, (node, client), arrives, MessageRef::Response(call), Tone::Client, &text);
     }
 
     /// Adds the row of a message. The label says if the message was lost or delayed.
     fn add_arrow(
         &mut self,
         time: u64,
-        (from, to): (usize, usize),
+        columns: (usize, usize),
         arrives: Option<u64>,
-        (message_ref, tone): (MessageRef, Tone),
+        message_ref: MessageRef,
+        tone: Tone,
         text: &str,
     ) {
+        let (from, to) = columns;
         let dropped = self.index.dropped.get(&message_ref).copied();
         let (tone, text) = match arrives {
             None => (Tone::Trouble, format!("{text} ({})", labels::lost(dropped))),
@@ -432,7 +434,7 @@ impl<'a> RowBuilder<'a> {
         let (Some(&from), Some(&to)) = (self.nodes.get(&message.from), self.nodes.get(&message.to)) else { return };
         let text = self.describe_message(message);
         let tone = self.tone_of(message);
-        self.add_arrow(time, (from, to), message.arrived, (MessageRef::Message(number), tone), &text);
+        self.add_arrow(time, (from, to), message.arrived, MessageRef::Message(number), tone, &text);
     }
 
     fn describe_message(&self, message: &Message) -> String {
@@ -548,7 +550,8 @@ impl<'a> RowBuilder<'a> {
 }
 
 /// Whether a message is shown.
-fn is_shown(owner: Option<Owner>, says: &[Say], created_at: u64, focus: &Focus, (from, to): (u64, u64)) -> bool {
+fn is_shown(owner: Option<Owner>, says: &[Say], created_at: u64, focus: &Focus, span: (u64, u64)) -> bool {
+    let (from, to) = span;
     let in_span = created_at >= from && created_at <= to;
     match owner {
         Some(Owner::Operation(operation)) if focus.operations.contains(&OpIndex(operation)) => true,

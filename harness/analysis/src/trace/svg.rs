@@ -152,7 +152,8 @@ impl Renderer<'_> {
     }
 }
 
-fn cross((x, y): (f64, f64), color: &str) -> Html {
+fn cross(center: (f64, f64), color: &str) -> Html {
+    let (x, y) = center;
     html! { path d={ "M" (x - 4.5) " " (y - 4.5) "l9 9m0 -9l-9 9" } stroke=(color) stroke-width="2.2" {} }
 }
 

@@ -131,7 +131,7 @@ fn a_violation_of_a_simulated_run_is_shown_from_write_to_stale_read() {
     let report = plain.build_report(&plan, String::new(), String::new());
     let Some(Ok(case)) = &plain.case else { panic!("a history") };
     let timeout = u64::try_from(Load::from_plan(&plan).timeout().as_nanos()).unwrap();
-    let focus = find_focus(&Around::FirstViolation, (None, None), case, &report, timeout).unwrap();
+    let focus = find_focus(&Around::FirstViolation, None, None, case, &report, timeout).unwrap();
     assert!(focus.operations.len() >= 2, "{focus:?}");
 
     let traced = simulate_with(&plan, Settings::default(), tape_of(&focus));
@@ -147,13 +147,13 @@ fn a_violation_of_a_simulated_run_is_shown_from_write_to_stale_read() {
         assert!(answered, "no reply of {operation:?}");
     }
     assert!(chart.rows.is_sorted_by_key(|row| row.time));
-    let windowed = find_focus(&Around::Key("k0".to_owned()), (Some(3_000_000_000), Some(50_000_000)), case, &report, 0);
+    let windowed = find_focus(&Around::Key("k0".to_owned()), Some(3_000_000_000), Some(50_000_000), case, &report, 0);
     let windowed = windowed.unwrap();
     assert!(windowed.everything && !windowed.operations.is_empty());
     for (around, expected) in
         [(Around::Operation(u64::MAX), "has no operation"), (Around::Key("nobody".to_owned()), " keys, such as k0")]
     {
-        let error = find_focus(&around, (None, None), case, &report, timeout).unwrap_err();
+        let error = find_focus(&around, None, None, case, &report, timeout).unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
     }
 }
@@ -235,7 +235,7 @@ fn a_run_of_another_build_is_traced_only_if_its_history_repeats() {
         report.commit = commit.to_owned();
         report.simulation.as_mut().unwrap().run_hash = "another hash".to_owned();
         write_json(&run.verdict(), &report).unwrap();
-        replay::chart_of(run.path(), Around::Operation(0), (None, None))
+        replay::chart_of(run.path(), Around::Operation(0), None, None)
             .map(|chart| chart.title.join("\n"))
             .map_err(|error| error.to_string())
     };

@@ -117,7 +117,8 @@ impl Chooser<'_> {
     }
 
     /// Returns an episode for a pair. The first is the most reliable, and later episodes vary.
-    pub(super) fn episode(&self, (index, action): Pair, rng: &mut impl Rng) -> Episode {
+    pub(super) fn episode(&self, pair: Pair, rng: &mut impl Rng) -> Episode {
+        let (index, action) = pair;
         let site = &self.sites.all[index];
         let is_varied = site.tries(action) > 0;
 

@@ -85,7 +85,7 @@ impl State {
             });
         }
 
-        let mut state: State = read_versioned(path, (FORMAT, VERSION), "the state of an exploration")
+        let mut state: State = read_versioned(path, FORMAT, VERSION, "the state of an exploration")
             .map_err(|error| BatchError::ReadState(path.to_owned(), error))?;
         if state.campaign != campaign {
             return Err(BatchError::OtherState(path.to_owned(), state.campaign));

@@ -83,7 +83,7 @@ impl KnownFile {
 }
 
 fn read(path: &Path) -> Result<KnownFindings, BatchError> {
-    let content = read_versioned::<Content>(path, (FORMAT, VERSION), "known findings");
+    let content = read_versioned::<Content>(path, FORMAT, VERSION, "known findings");
     content.map(|content| content.known).map_err(|error| BatchError::ReadKnown(path.to_owned(), error))
 }
 

@@ -140,7 +140,7 @@ fn hash_campaign(plan: Option<&Path>, chosen: &Chosen) -> String {
 /// # Errors
 /// Returns an error if the file is damaged or has another format or version.
 pub(super) fn read(path: &Path) -> Result<Results, FormatError> {
-    let mut results: Results = read_versioned(path, (FORMAT, VERSION), "results")?;
+    let mut results: Results = read_versioned(path, FORMAT, VERSION, "results")?;
     super::migrate::upgrade(results.version, &mut results.night);
     Ok(results)
 }
@@ -151,7 +151,8 @@ pub(super) fn read(path: &Path) -> Result<Results, FormatError> {
 /// Returns an error if the file is damaged or has another format or version.
 pub(crate) fn read_versioned<T: DeserializeOwned>(
     path: &Path,
-    (format, supported_version): (&str, u32),
+    format: &str,
+    supported_version: u32,
     contents: &'static str,
 ) -> Result<T, FormatError> {
     let mut text = Vec::new();

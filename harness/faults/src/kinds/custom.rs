@@ -82,13 +82,15 @@ impl Kind for Custom {
     }
 
     /// Returns a 32-bit FNV-1a hash. Its top bit is set, which the built-in kinds leave clear.
-    fn code((name, size): &(FaultName, Size)) -> u64 {
+    fn code(variant: &(FaultName, Size)) -> u64 {
+        let (name, size) = variant;
         let bytes = name.as_str().bytes().chain(size_code(*size).to_le_bytes());
         let hash = bytes.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
         u64::from(hash | 1 << 31)
     }
 
-    fn draw((name, size): &(FaultName, Size), nodes: u16, random: &mut impl Rng) -> Custom {
+    fn draw(variant: &(FaultName, Size), nodes: u16, random: &mut impl Rng) -> Custom {
+        let (name, size) = variant;
         Custom { nodes: draw_nodes(*size, nodes, random), name: *name }
     }
 

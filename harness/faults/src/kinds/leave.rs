@@ -136,7 +136,8 @@ impl Kind for Leave {
     }
 
     /// Returns a stable number that selects the random streams for planning this variant.
-    fn code((size, disk): &(Size, Disk)) -> u64 {
+    fn code(variant: &(Size, Disk)) -> u64 {
+        let (size, disk) = variant;
         match disk {
             Disk::Kept => 11_000_000 + size_code(*size),
             Disk::Empty => 12_000_000 + size_code(*size),
@@ -144,7 +145,8 @@ impl Kind for Leave {
     }
 
     /// Generates a fault with random targets in a cluster of `nodes` nodes.
-    fn draw((size, join): &(Size, Disk), nodes: u16, random: &mut impl Rng) -> Leave {
+    fn draw(variant: &(Size, Disk), nodes: u16, random: &mut impl Rng) -> Leave {
+        let (size, join) = variant;
         Leave { nodes: draw_nodes(*size, nodes, random), join: *join }
     }
 

@@ -111,13 +111,15 @@ impl Kind for Links {
     }
 
     /// Returns a stable number that selects the random streams for planning this variant.
-    fn code((scope, _): &Self::Variant) -> u64 {
+    fn code(variant: &Self::Variant) -> u64 {
+        let (scope, _) = variant;
         let position = LinkScope::ALL.iter().position(|candidate| candidate == scope);
         7_000_000 + u64::try_from(position.expect("ALL has every scope")).expect("the scope index fits in a u64")
     }
 
     /// Generates a fault with random targets in a cluster of `nodes` nodes.
-    fn draw((scope, ranges): &Self::Variant, nodes: u16, random: &mut impl Rng) -> Links {
+    fn draw(variant: &Self::Variant, nodes: u16, random: &mut impl Rng) -> Links {
+        let (scope, ranges) = variant;
         let impaired = scope.draw_pairs(nodes, random);
         let [latency_ms, jitter_ms] =
             [ranges.latency, ranges.jitter].map(|span| random.random_range(span.min_ms..=span.max_ms));

@@ -77,12 +77,14 @@ impl Kind for PowerCut {
     }
 
     /// Returns a stable number that selects the random streams for planning this variant.
-    fn code((size, _): &(Size, bool)) -> u64 {
+    fn code(variant: &(Size, bool)) -> u64 {
+        let (size, _) = variant;
         4_000_000 + size_code(*size)
     }
 
     /// Generates a fault with random targets in a cluster of `nodes` nodes.
-    fn draw((size, may_tear): &(Size, bool), nodes: u16, random: &mut impl Rng) -> PowerCut {
+    fn draw(variant: &(Size, bool), nodes: u16, random: &mut impl Rng) -> PowerCut {
+        let (size, may_tear) = variant;
         PowerCut {
             nodes: draw_nodes(*size, nodes, random),
             hold_ms: random.random_range(HOLD_MS),

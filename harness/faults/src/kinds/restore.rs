@@ -91,12 +91,8 @@ impl Kind for Restore {
         Ok((killed, reverted))
     }
 
-    async fn heal(
-        &self,
-        (killed, reverted): (bool, u64),
-        context: &FaultContext<'_>,
-        evidence: &mut Evidence,
-    ) -> HarnessResult<()> {
+    async fn heal(&self, state: (bool, u64), context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
+        let (killed, reverted) = state;
         evidence.bit = Some(killed && reverted > 0);
         if killed {
             evidence.number("reverted", reverted);

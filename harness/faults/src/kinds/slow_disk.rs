@@ -62,12 +62,14 @@ impl Kind for SlowDisk {
     }
 
     /// Returns a stable number that selects the random streams for planning this variant.
-    fn code((size, _): &(Size, Span)) -> u64 {
+    fn code(variant: &(Size, Span)) -> u64 {
+        let (size, _) = variant;
         5_000_000 + size_code(*size)
     }
 
     /// Generates a fault with random targets in a cluster of `nodes` nodes.
-    fn draw((size, sync): &(Size, Span), nodes: u16, random: &mut impl Rng) -> SlowDisk {
+    fn draw(variant: &(Size, Span), nodes: u16, random: &mut impl Rng) -> SlowDisk {
+        let (size, sync) = variant;
         SlowDisk { nodes: draw_nodes(*size, nodes, random), sync_ms: random.random_range(sync.min_ms..=sync.max_ms) }
     }
 

@@ -144,7 +144,8 @@ impl Kind for Upgrade {
         Some(sizes.into_iter().map(|size| (size, gap_ms, within_ms)).collect())
     }
 
-    fn code((size, ..): &(Size, u64, u64)) -> u64 {
+    fn code(variant: &(Size, u64, u64)) -> u64 {
+        let (size, ..) = variant;
         16_000_000 + size_code(*size)
     }
 

@@ -87,8 +87,8 @@ pub fn shrink_planted(case: &Case, seed: u64, jobs: usize, budget: Budget) -> Re
     let choice = Choice { checker: Some(case.checker.to_owned()), kind: None };
     let name = format!("{} with seed {seed}", case.campaign);
     let anomaly = choose(&name, &report, &Facts::for_report(&report).unwrap_or_default(), &choice)?;
-    let mut search = Search::begin(&trial, &anomaly, &plan, (jobs, 1), budget, &|_, _| {})
-        .ok_or(ShrinkBugError::AlsoWithout(name))?;
+    let mut search =
+        Search::begin(&trial, &anomaly, &plan, jobs, 1, budget, &|_, _| {}).ok_or(ShrinkBugError::AlsoWithout(name))?;
     search.run();
     let tried = search.tried();
     let (small, ended) = search.into_plan(&anomaly);

@@ -146,7 +146,8 @@ impl Measurement {
 pub fn measure_scenario(
     scenario: &Scenario,
     workload: Option<&str>,
-    (first, count): (u64, u64),
+    first: u64,
+    count: u64,
     on_run: &(dyn Fn() + Sync),
 ) -> Result<Measurement, String> {
     if let Some(problem) = scenario.problem() {
@@ -189,7 +190,7 @@ pub fn measure_scenario(
 pub fn shrink(example: &Example, jobs: usize, budget: Budget) -> Plan {
     let Example { anomaly, plan, .. } = example;
     let simulator = Simulator::default();
-    let mut small = match Search::begin(&simulator, anomaly, plan, (jobs, 1), budget, &|_, _| {}) {
+    let mut small = match Search::begin(&simulator, anomaly, plan, jobs, 1, budget, &|_, _| {}) {
         Some(mut search) => {
             search.run();
             search.into_plan(anomaly).0
@@ -216,7 +217,7 @@ mod tests {
         let cluster = ClusterConfig { members: (1..=4).map(NodeId).collect(), ..ClusterConfig::default() };
         let configuration = Configuration::new(&cluster, Level::One, Level::One);
         let mut measured =
-            measure_scenario(&configuration.into(), Some("register"), (1, 1), &|| {}).expect("the scenario runs");
+            measure_scenario(&configuration.into(), Some("register"), 1, 1, &|| {}).expect("the scenario runs");
         assert_eq!(measured.outcome(), Outcome::AsExpected, "{measured:?}");
         let stale = measured
             .models

@@ -109,11 +109,12 @@ pub(crate) fn keeps_preload(campaign: &Campaign, has_changes: bool) -> bool {
 
 /// Returns the guarantees that hold under these faults.
 fn promised(
-    (cluster, zones): (&ClusterConfig, &Zones),
+    topology: (&ClusterConfig, &Zones),
     workload: &WorkloadSpec,
     faults: Option<&FaultSchedule>,
     phases: &Phases,
 ) -> Vec<Promise> {
+    let (cluster, zones) = topology;
     let configuration = Configuration::of_load(cluster, workload.load());
     let mut scenario = match faults {
         Some(schedule) => with_faults(Scenario::new(cluster, configuration), schedule, phases),

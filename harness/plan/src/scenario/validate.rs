@@ -301,7 +301,7 @@ impl<'a> State<'a> {
         }
         check_lock_order(previous, operation)?;
         self.check_preloaded_keys(action)?;
-        operation.returns.iter().try_for_each(|result| self.check_result((verb, action.key()), result))?;
+        operation.returns.iter().try_for_each(|result| self.check_result(verb, action.key(), result))?;
         operation.level.iter().try_for_each(|level| self.check_level(level, operation))?;
         self.check_values(action)
     }
@@ -358,11 +358,11 @@ impl<'a> State<'a> {
             )?,
         }
         let result = returns.as_deref().zip(key.as_deref()).filter(|(result, _)| *result != r#""not-a-replica""#);
-        result.map_or(Ok(()), |(result, key)| self.check_result((name, key), result))
+        result.map_or(Ok(()), |(result, key)| self.check_result(name, key, result))
     }
 
     /// Checks that an operation can return the result in `returns`.
-    fn check_result(&self, (verb, key): (&str, &str), json: &str) -> Check {
+    fn check_result(&self, verb: &str, key: &str, json: &str) -> Check {
         let invalid =
             |_| Diagnostic::new("`returns` is not JSON".to_owned(), "generate the plan again from its scenario");
         let result: serde_json::Value = serde_json::from_str(json).map_err(invalid)?;

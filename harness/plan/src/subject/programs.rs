@@ -17,9 +17,11 @@ impl Subject {
     pub fn fill_in_program(
         &self,
         program: &[String],
-        (seed, seconds): (u64, u64),
-        (place, scripts): (&Place<'_>, &str),
+        seed_and_seconds: (u64, u64),
+        place: &Place<'_>,
+        scripts: &str,
     ) -> Result<Command, PasswordError> {
+        let (seed, seconds) = seed_and_seconds;
         let mut subject = self.with_program(program, seed, seconds).filled_in()?;
         subject.fill_in_cluster(place, scripts);
         Ok(place.command(&subject.setup[0]))

@@ -51,7 +51,8 @@ impl Causes {
     /// Returns the sets of kinds that a finding followed and that share no kind with `known`, each with a seed.
     pub(super) fn unknown_to<'a>(
         &'a self,
-        (check, kind): (&'a str, &'a str),
+        check: &'a str,
+        kind: &'a str,
         known: &'a BTreeSet<String>,
     ) -> impl Iterator<Item = (&'a [String], u64)> {
         let own = self.lowest_seeds.iter().filter(move |(cause, _)| cause.check == check && cause.kind == kind);

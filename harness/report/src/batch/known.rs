@@ -62,7 +62,7 @@ impl KnownFinding {
     /// Describes a run in which the finding followed none of its known kinds of faults.
     fn describe_new_cause(&self, causes: &Causes) -> Option<String> {
         let known = self.fault_kinds().filter(|kinds| !kinds.is_empty())?;
-        let (faults, seed) = causes.unknown_to((&self.check, &self.kind), &known).next()?;
+        let (faults, seed) = causes.unknown_to(&self.check, &self.kind, &known).next()?;
         let quoted = |kinds: &[String]| format!("`{}`", kinds.join("` or `"));
         Some(format!(
             "{}: {}: {} is known since {} after {}. With seed {seed} it followed {}, so it may be another bug.",
@@ -77,7 +77,7 @@ impl KnownFinding {
 
     fn learn(&mut self, causes: &Causes) {
         let Some(known) = self.fault_kinds() else { return };
-        let new = causes.unknown_to((&self.check, &self.kind), &known).flat_map(|(faults, _)| faults);
+        let new = causes.unknown_to(&self.check, &self.kind, &known).flat_map(|(faults, _)| faults);
         let all = BTreeSet::from_iter(new.chain(&known).cloned());
         self.notes.extend((!all.is_empty()).then(|| (AFTER_FAULTS.to_owned(), Value::from_iter(all))));
     }

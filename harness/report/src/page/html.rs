@@ -378,10 +378,7 @@ fn render_fault_table(page: &Page<'_>, end: u64) -> Html {
 
     let format_time = |nanoseconds| format_seconds(nanoseconds, end);
     let format_outage = |fault: &FaultReport| {
-        fault
-            .from
-            .and_then(|from| longest_outage(&successes, (from, fault.to), end))
-            .map_or("-".to_owned(), format_time)
+        fault.from.and_then(|from| longest_outage(&successes, from, fault.to, end)).map_or("-".to_owned(), format_time)
     };
 
     html! {

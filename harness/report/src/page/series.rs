@@ -160,7 +160,7 @@ fn round_step(end: u64) -> u64 {
 /// Returns the longest interval without a success, in nanoseconds, from the start of a fault until
 /// shortly after its end. `successes` holds the sorted completion times, and `end` is the end of
 /// the run.
-pub(super) fn longest_outage(successes: &[u64], (from, to): (u64, Option<u64>), end: u64) -> Option<u64> {
+pub(super) fn longest_outage(successes: &[u64], from: u64, to: Option<u64>, end: u64) -> Option<u64> {
     if successes.is_empty() {
         return None;
     }
@@ -192,9 +192,9 @@ mod tests {
     fn an_outage_is_attributed_to_the_active_fault() {
         let second = 1_000_000_000;
         let successes: Vec<u64> = [0, 1, 2, 6, 7, 8, 20, 21].map(|time| time * second).into();
-        let outage = |from, to| longest_outage(&successes, (from * second, Some(to * second)), 21 * second);
+        let outage = |from, to| longest_outage(&successes, from * second, Some(to * second), 21 * second);
         assert_eq!(outage(2, 5), Some(4 * second), "from 2 to 6");
         assert_eq!(outage(10, 11), Some(6 * second), "unrelated outages are excluded");
-        assert_eq!(longest_outage(&[], (0, None), 5), None);
+        assert_eq!(longest_outage(&[], 0, None, 5), None);
     }
 }

@@ -189,7 +189,7 @@ fn every_report_fits_every_width_and_loses_no_word() {
         let layout = Layout::with_width(width);
         [
             layout.run(&report, true),
-            layout.judgement((&report.about, &report.notes), &report.results(), None, &report.problems, report.outcome),
+            layout.judgement(&report.about, &report.notes, &report.results(), None, &report.problems, report.outcome),
             layout.verdicts(&report.about, &report.notes, &verdicts, Judgement::Violated, 1),
         ]
     };

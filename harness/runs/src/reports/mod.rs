@@ -219,9 +219,11 @@ fn empty_report(name: String, about: String, outcome: Outcome) -> RunReport {
 /// Returns an error if the records cannot be paired or the page cannot be written.
 pub fn write_history_page(
     page: &Path,
-    (file, replay): (&Path, String),
+    file: &Path,
+    replay: String,
     recording: &Recording,
-    (verdicts, outcome): (&[Verdict], Outcome),
+    verdicts: &[Verdict],
+    outcome: Outcome,
 ) -> Result<(), RunsError> {
     let (operations, has_times) = imported::operations(recording, None)?;
     let about = format!(

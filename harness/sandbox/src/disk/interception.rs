@@ -40,7 +40,8 @@ struct Known {
 pub(super) struct Names(Mutex<SortedMap<Ino, Known>>);
 
 impl Names {
-    pub(super) fn set_name(&self, ino: Ino, (parent, name): Entry<'_>) {
+    pub(super) fn set_name(&self, ino: Ino, entry: Entry<'_>) {
+        let (parent, name) = entry;
         let mut all = self.lock();
         let known = all.entry(ino).or_default();
         known.parent = parent;

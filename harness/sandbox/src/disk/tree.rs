@@ -30,7 +30,8 @@ pub(super) struct Attributes {
 
 impl Attributes {
     /// Returns the attributes of an inode that is created at the current time.
-    pub(super) fn new(permissions: u16, (uid, gid): (u32, u32)) -> Attributes {
+    pub(super) fn new(permissions: u16, owner: (u32, u32)) -> Attributes {
+        let (uid, gid) = owner;
         let now = SystemTime::now();
         Attributes { permissions, uid, gid, accessed: now, modified: now }
     }

@@ -114,11 +114,9 @@ impl Nftables {
             append_object(&mut batch, message, CREATE, |writer| writer.text(1, TABLE));
         }
         // The capacity is doubled because a change may hold the old and the new pairs at once.
+        append_object(&mut batch, NEW_SET, CREATE, |writer| define_set(writer, BLOCKED, BLOCKED_ID, 0, pairs_max * 2));
         append_object(&mut batch, NEW_SET, CREATE, |writer| {
-            define_set(writer, (BLOCKED, BLOCKED_ID), 0, pairs_max * 2)
-        });
-        append_object(&mut batch, NEW_SET, CREATE, |writer| {
-            define_set(writer, (DROPPED, DROPPED_ID), SET_FLAG_DYNAMIC, COUNTERS_MAX)
+            define_set(writer, DROPPED, DROPPED_ID, SET_FLAG_DYNAMIC, COUNTERS_MAX)
         });
         append_object(&mut batch, NEW_CHAIN, CREATE, |writer| define_chain(writer, CUT, None));
         append_object(&mut batch, NEW_RULE, CREATE | APPEND, |writer| {
@@ -237,7 +235,7 @@ fn write_family_header(writer: &mut Writer<'_>, resource: u16) {
 }
 
 /// Defines a set of address pairs with a capacity of `elements_max`.
-fn define_set(writer: &mut Writer<'_>, (name, id): (&str, u32), flags: u32, elements_max: usize) {
+fn define_set(writer: &mut Writer<'_>, name: &str, id: u32, flags: u32, elements_max: usize) {
     // nft numbers ipv4_addr as 7 and shifts concatenations by six bits. The type matters only when
     // a person lists the set.
     const PAIR_OF_ADDRESSES: u32 = 7 << 6 | 7;

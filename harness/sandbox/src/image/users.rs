@@ -85,7 +85,8 @@ impl Image {
 }
 
 /// Enters a nested user namespace, in which this process has other IDs and still owns its files.
-pub(crate) fn become_user((uid, gid): (u32, u32)) -> io::Result<()> {
+pub(crate) fn become_user(user: (u32, u32)) -> io::Result<()> {
+    let (uid, gid) = user;
     let outer_uid = Uid::effective();
     let outer_gid = Gid::effective();
     unshare(CloneFlags::CLONE_NEWUSER)?;

@@ -176,7 +176,8 @@ impl Disruptor {
         self.pairs.is_empty() && self.connections.is_empty()
     }
 
-    fn may_follow(&self, (server, caller): Ends) -> bool {
+    fn may_follow(&self, ends: Ends) -> bool {
+        let (server, caller) = ends;
         self.pairs.contains(&(*server.ip(), *caller.ip())) && self.connections.len() < CONNECTIONS_MAX
     }
 

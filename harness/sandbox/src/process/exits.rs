@@ -114,7 +114,8 @@ pub(super) fn reap_orphans(group: u32) -> Vec<ExitStatus> {
 
 impl Shared {
     /// Reports an unexpected exit. `launch_failure` is the reason why the main program never ran, if that is so.
-    pub(super) fn report_exit(&self, (died, exit): (NodeDied, Exit), launch_failure: Option<String>) {
+    pub(super) fn report_exit(&self, classified: (NodeDied, Exit), launch_failure: Option<String>) {
+        let (died, exit) = classified;
         self.lock().entry(died.node).and_modify(|slot| {
             slot.circumstances.failed_launches.extend(launch_failure.map(|reason| (died.clone(), reason)));
             slot.circumstances.unexpected.insert(died.pid, exit);

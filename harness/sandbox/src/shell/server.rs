@@ -42,12 +42,13 @@ const SIDECAR_INTERVAL: Duration = Duration::from_millis(250);
 pub async fn serve(
     plan: &Plan,
     directory: &RunDirectory,
-    (system, mut deaths): (impl System, Receiver<NodeDied>),
+    started: (impl System, Receiver<NodeDied>),
     firewall: FirewallKind,
     wait: Option<Duration>,
     on_ready: impl FnOnce(),
     warn: impl Fn(&str),
 ) -> anyhow::Result<Infallible> {
+    let (system, mut deaths) = started;
     let nodes = system.nodes();
     let network = system.network();
     let firewall = firewall.open(pairs_max(nodes.all().len())).context("cannot use the firewall")?;

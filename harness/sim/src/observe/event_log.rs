@@ -59,7 +59,8 @@ impl Events {
     }
 
     /// Starts a new event, whose bytes start at offset `begin` of the run hash's buffer.
-    pub(crate) fn begin(&mut self, (time, sequence): (u64, u64), node: Option<NodeId>, begin: usize) {
+    pub(crate) fn begin(&mut self, at: (u64, u64), node: Option<NodeId>, begin: usize) {
+        let (time, sequence) = at;
         self.chunk.push(LoggedEvent { time, sequence, node, digest: 0, words: Vec::new() });
         self.count += 1;
         self.description_bytes = 0;

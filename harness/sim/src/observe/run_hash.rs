@@ -93,7 +93,8 @@ impl RunHash {
     }
 
     /// Hashes an input that a node is about to handle. For a peer message, `number` is its number.
-    pub(crate) fn input(&mut self, (time, sequence): (u64, u64), node: NodeId, input: &Input, number: u64) {
+    pub(crate) fn input(&mut self, at: (u64, u64), node: NodeId, input: &Input, number: u64) {
+        let (time, sequence) = at;
         self.begin((time, sequence), Some(node));
         if self.buffer.len() >= BUFFER_BYTES {
             self.flush();
@@ -122,7 +123,8 @@ impl RunHash {
     }
 
     /// Hashes the boot of a node.
-    pub(crate) fn boot(&mut self, (time, sequence): (u64, u64), node: NodeId, incarnation: u64, entries: u64) {
+    pub(crate) fn boot(&mut self, at: (u64, u64), node: NodeId, incarnation: u64, entries: u64) {
+        let (time, sequence) = at;
         self.begin((time, sequence), Some(node));
         self.trace(|trace| trace.boots(time, node, entries == 0));
         self.describe(|| format!("starts as incarnation {incarnation:x} with {entries} entries on its disk"));

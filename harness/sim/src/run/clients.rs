@@ -107,7 +107,8 @@ impl Clients {
     pub(crate) fn add(
         &mut self,
         world: &mut World,
-        (slots, slot_count): (impl IntoIterator<Item = u64>, u64),
+        slots: impl IntoIterator<Item = u64>,
+        slot_count: u64,
         settings: ClientSettings,
         operations: VecDeque<PlannedOperation>,
         mut keys: Option<BTreeSet<String>>,

@@ -421,7 +421,8 @@ impl hearsay_engine::Workload for Simulation<'_> {
             for (client, operations) in operations_by_client(self.plan) {
                 clients.add(
                     world,
-                    (self.load.session_slots(client), self.load.slots()),
+                    self.load.session_slots(client),
+                    self.load.slots(),
                     self.load.settings(),
                     operations,
                     None,
@@ -465,7 +466,7 @@ impl hearsay_engine::Workload for Simulation<'_> {
             let plan = self.pace.executed(self.plan);
             for FinalReader { node, slot, keys, .. } in final_readers(&plan, &recording.needed_keys) {
                 let (settings, operations) = reads(slot, self.load.final_settings(), node, &keys);
-                clients.add(world, ([slot], self.load.slots()), settings, operations, Some(keys));
+                clients.add(world, [slot], self.load.slots(), settings, operations, Some(keys));
             }
         }
         self.until(Condition::ClientsDone).await;

@@ -10,7 +10,8 @@ use crate::{Settings, simulate};
 
 const REGISTER: &str = "register: {keys: 4, clients: 4, rate: 40}";
 
-pub(super) fn plan(cluster: &str, workload: &str, (seconds, faults): (u32, &str), seed: u64) -> Plan {
+pub(super) fn plan(cluster: &str, workload: &str, phase: (u32, &str), seed: u64) -> Plan {
+    let (seconds, faults) = phase;
     let expect = if workload.starts_with("broadcast") { "expect: {broadcast: holds, convergence: holds}" } else { "" };
     let text = format!(
         "campaign: defaults\ncluster: {{{cluster}}}\nworkload: {{{workload}}}\n\

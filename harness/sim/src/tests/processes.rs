@@ -196,7 +196,7 @@ fn outcome_of_a_write(disturb: impl Fn(&mut World, u64)) -> (EventType, String) 
     let operation = |at_ms, value| PlannedOperation { at_ms, client: 0, node: n(1), action: action(value) };
     // The first write establishes the connection that the second write uses.
     let operations: VecDeque<_> = [operation(0, 1), operation(100, 2)].into();
-    clients.add(&mut world, ([0], 1), settings, operations, None);
+    clients.add(&mut world, [0], 1, settings, operations, None);
 
     let began = world.now();
     while !clients.are_done() {

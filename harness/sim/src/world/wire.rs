@@ -185,7 +185,8 @@ impl Wire {
 }
 
 /// Encodes a pair as one integer, which makes the lookup for every packet cheap.
-pub(crate) fn pair_code((from, to): &Pair) -> u32 {
+pub(crate) fn pair_code(pair: &Pair) -> u32 {
+    let (from, to) = pair;
     let code = |end: &Endpoint| match end {
         Endpoint::Clients => 0,
         Endpoint::Node(node) => u32::from(node.0),

@@ -183,7 +183,7 @@ fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simula
     let budget = Budget { until, processor: None, trials_max: u64::MAX };
     let jobs = args.jobs.simulations();
     let anomaly = &target.anomaly;
-    let search = Search::begin(simulator, anomaly, &target.plan, (jobs, args.seeds), budget, &on_accepted);
+    let search = Search::begin(simulator, anomaly, &target.plan, jobs, args.seeds, budget, &on_accepted);
     let Some(mut search) = search else {
         progress.clear();
         return report_not_reproduced(args, target);

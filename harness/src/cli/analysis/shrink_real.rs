@@ -189,7 +189,8 @@ impl Shrink<'_> {
 
     /// Returns a trial whose runs end at a percentage of the budget. `counts` are the runs and the needed failures.
     fn trial(&self, counts: (u32, u32), percent: u32) -> RealProcesses {
-        RealProcesses::new(self.program.to_owned(), counts, self.deadline(percent), self.scratch.to_owned())
+        let (repeats, needed) = counts;
+        RealProcesses::new(self.program.to_owned(), repeats, needed, self.deadline(percent), self.scratch.to_owned())
             .with_workers(Arc::clone(self.workers))
             .with_stop(Arc::clone(self.stop))
     }
@@ -308,7 +309,7 @@ impl Shrink<'_> {
         let anomaly = &target.anomaly;
         let budget = self.budget(SEARCH_UNTIL);
         for (tried, plan) in (1..).zip(&starting_plans(target, simulated)) {
-            let Some(mut search) = Search::begin(&real, anomaly, plan, (1, 1), budget, self.on_accepted) else {
+            let Some(mut search) = Search::begin(&real, anomaly, plan, 1, 1, budget, self.on_accepted) else {
                 continue;
             };
             search.end_on(Arc::clone(self.stop));
@@ -443,9 +444,11 @@ fn shrink_in_simulator(
         on_accepted(plan, tried);
     };
     let budget = Budget { until, processor: None, trials_max: u64::MAX };
-    let jobs = (args.jobs.simulations(), args.seeds);
+    let jobs = args.jobs.simulations();
     let mut tried = 0;
-    if let Some(mut search) = Search::begin(simulator, &target.anomaly, &target.plan, jobs, budget, &record_plan) {
+    if let Some(mut search) =
+        Search::begin(simulator, &target.anomaly, &target.plan, jobs, args.seeds, budget, &record_plan)
+    {
         search.run();
         tried = search.tried();
     }

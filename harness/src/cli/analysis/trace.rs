@@ -53,7 +53,7 @@ pub(crate) fn run(args: &TraceArgs) -> ExitCode {
     }
     let run = args.run.as_deref().expect("clap requires a run");
     let around = args.around.as_deref().map_or(Around::FirstViolation, Around::parse);
-    let chart = match chart_of(run, around, (args.at, args.window)) {
+    let chart = match chart_of(run, around, args.at, args.window) {
         Ok(chart) => chart,
         Err(error @ ReplayError::Input(_)) => return report_usage_error(&error),
         Err(error) => return failed(&error),

@@ -131,7 +131,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
         return match load_case(path) {
             Ok(case) => {
                 let title = format!("hearsay check {}, commit {}", path.display(), hearsay_engine::commit());
-                strongest::check(&title, &case.history.notes, (&case, None), args, progress)
+                strongest::check(&title, &case.history.notes, &case, None, args, progress)
             }
             Err(error) => {
                 drop(progress);
@@ -153,7 +153,8 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
         let title = format!("hearsay check {}, commit {}", result.path, hearsay_engine::commit());
         let keys = result.violating_keys.as_deref();
         print_result(&render_judgement_with_keys(
-            (&title, &result.notes),
+            &title,
+            &result.notes,
             &result.results,
             keys,
             &result.problems,

@@ -281,7 +281,7 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
         }
         let title = format!("hearsay check {}, commit {}", input.name(), hearsay_engine::commit());
         let files = Files { input: &input, format: loaded.format };
-        let code = strongest::check(&title, &loaded.notes, (&loaded.case, Some(files)), args, progress);
+        let code = strongest::check(&title, &loaded.notes, &loaded.case, Some(files), args, progress);
         return Ok(Finished::Printed(code));
     }
 
@@ -477,13 +477,8 @@ fn check_loaded(
         let recording = case.recording.as_ref().or(read.as_ref()).expect("a missing recording was read above");
         let arguments = std::env::args_os().skip(1).map(|word| shell_word(Path::new(&word)));
         let replay_command = format!("hearsay {}", arguments.collect::<Vec<_>>().join(" "));
-        write_history_page(
-            page,
-            (&args.paths[0], replay_command),
-            recording,
-            (&verdicts, outcome_of(worst_of(&verdicts))),
-        )
-        .map_err(|error| error.to_string())?;
+        write_history_page(page, &args.paths[0], replay_command, recording, &verdicts, outcome_of(worst_of(&verdicts)))
+            .map_err(|error| error.to_string())?;
     }
     let orders = match args.json {
         true if args.model_program.is_some() => vec![program_orders.take()],

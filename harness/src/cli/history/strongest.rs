@@ -28,7 +28,8 @@ struct JsonOutput {
 pub(super) fn check(
     title: &str,
     notes: &[String],
-    (case, files): (&Case, Option<Files<'_>>),
+    case: &Case,
+    files: Option<Files<'_>>,
     args: &CheckArgs,
     progress: Progress,
 ) -> ExitCode {

@@ -241,7 +241,7 @@ struct ModelJson<'a> {
 /// Tests the guarantees ("promises") in the simulator, and prints the verdicts and counterexamples.
 fn run_measured(args: &PromisesArgs, scenario: &Scenario) -> Result<Outcome, String> {
     let bar = progress_bar(None);
-    let measurement = measure_scenario(scenario, None, (args.seed, args.seeds), &|| bar.inc(1))?;
+    let measurement = measure_scenario(scenario, None, args.seed, args.seeds, &|| bar.inc(1))?;
     bar.set_message("shrinking counterexamples");
     let counterexamples = counterexamples(args, &measurement.models)?;
     bar.finish_and_clear();
@@ -342,8 +342,7 @@ fn run_all(args: &PromisesArgs) -> ExitCode {
     let bar = progress_bar(None);
     let mut measured = Vec::new();
     for configuration in configurations {
-        match measure_scenario(&configuration.clone().into(), Some("register"), (args.seed, args.seeds), &|| bar.inc(1))
-        {
+        match measure_scenario(&configuration.clone().into(), Some("register"), args.seed, args.seeds, &|| bar.inc(1)) {
             Ok(measurement) => measured.push((configuration, measurement)),
             Err(error) => return failed(&error),
         }

@@ -132,7 +132,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
     }
     progress.clear();
 
-    let stored = store_results((args, plan), &directory, &mut report);
+    let stored = store_results(args, plan, &directory, &mut report);
     if let Err(error) = stored {
         print_error(&error);
         record_store_failure(&mut report, error);
@@ -141,11 +141,7 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
 }
 
 /// Writes the reports. The nodes' data is deleted if the run passed, unless `--keep-data` is given.
-fn store_results(
-    (args, plan): (&RunArgs, &Plan),
-    directory: &RunDirectory,
-    report: &mut RunReport,
-) -> Result<(), String> {
+fn store_results(args: &RunArgs, plan: &Plan, directory: &RunDirectory, report: &mut RunReport) -> Result<(), String> {
     write_reports(directory, plan, report).map_err(|error| error.to_string())?;
     if !args.keep_data && report.outcome == Outcome::AsExpected {
         directory.remove_data().map_err(|error| error.to_string())?;

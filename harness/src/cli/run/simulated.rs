@@ -64,7 +64,7 @@ fn run_one(args: &RunArgs, plan: &Plan) -> ExitCode {
         require_marks(&mut simulated.ran);
     }
     let mut report = simulated.build_report(plan, String::new(), String::new());
-    if let Err(error) = write_run((args, plan), &directory, &simulated, &mut report) {
+    if let Err(error) = write_run(args, plan, &directory, &simulated, &mut report) {
         print_error(&error);
         record_store_failure(&mut report, error);
     }
@@ -150,7 +150,7 @@ pub(super) fn store_run(
     simulated: &Simulated,
     report: &mut RunReport,
 ) -> Result<(), String> {
-    write_run((args, plan), &create_run_directory(&args.store, plan)?, simulated, report)
+    write_run(args, plan, &create_run_directory(&args.store, plan)?, simulated, report)
 }
 
 fn create_run_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, String> {
@@ -161,7 +161,8 @@ fn create_run_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, Strin
 
 /// Writes a run's files and reports, and sets the report's directory and replay command.
 fn write_run(
-    (args, plan): (&RunArgs, &Plan),
+    args: &RunArgs,
+    plan: &Plan,
     directory: &RunDirectory,
     simulated: &Simulated,
     report: &mut RunReport,

@@ -72,13 +72,7 @@ pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
         Some(sandbox) => {
             let promised = each_promised_workload(&format!("{}:all", name.display())).unwrap_or_default();
             let others = promised.iter().filter_map(|name| load_with(name, set, false).ok());
-            check(
-                name,
-                (&plan, &Vec::from_iter(others.map(|campaign| make_plan(&campaign, 1)))),
-                &sandbox,
-                *wait,
-                store,
-            )
+            check(name, &plan, &Vec::from_iter(others.map(|campaign| make_plan(&campaign, 1))), &sandbox, *wait, store)
         }
         None => match hearsay_sandbox::supervise() {
             Ok(code) => code,
@@ -88,7 +82,7 @@ pub(crate) fn run(args: &SubjectArgs, inside: Option<Sandbox>) -> ExitCode {
 }
 
 /// Starts the subject in the sandbox, and reports success or the key of its file that is at fault.
-fn check(name: &Path, (plan, others): (&Plan, &[Plan]), sandbox: &Sandbox, wait: Duration, store: &Path) -> ExitCode {
+fn check(name: &Path, plan: &Plan, others: &[Plan], sandbox: &Sandbox, wait: Duration, store: &Path) -> ExitCode {
     let subject = plan.subject.as_ref().expect("the caller checked that the plan has a subject");
     let directory = match RunDirectory::create(&sandbox.scratch().join("check"), &plan.campaign, "check", 1) {
         Ok(directory) => directory,
@@ -99,7 +93,7 @@ fn check(name: &Path, (plan, others): (&Plan, &[Plan]), sandbox: &Sandbox, wait:
         Err(error) => return failed(&format!("cannot start the async runtime: {error}")),
     };
 
-    match runtime.block_on(hearsay_subjects::check_workloads((plan, others), &directory, sandbox, wait)) {
+    match runtime.block_on(hearsay_subjects::check_workloads(plan, others, &directory, sandbox, wait)) {
         Ok(startup_time) => {
             let version =
                 hearsay_subjects::version(subject).map_or_else(String::new, |version| format!(" ({version})"));

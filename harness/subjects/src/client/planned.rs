@@ -257,7 +257,8 @@ impl hearsay_sandbox::Client for PlannedClient {
         assert!(self.open.take().is_some(), "only an open operation can be withdrawn");
     }
 
-    async fn call(&mut self, (node, request): Self::Call, timeout: Duration) -> Line {
+    async fn call(&mut self, call: Self::Call, timeout: Duration) -> Line {
+        let (node, request) = call;
         let timeout = timeout + std::mem::take(&mut self.extra_time.startup);
         // A lock belongs to the connection that has acquired it.
         let renews = self.schedule.step().is_some_and(|step| step.renews_connection) && request.f != "release";

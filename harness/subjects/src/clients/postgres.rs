@@ -319,7 +319,8 @@ fn step_statement(step: Step<'_>) -> String {
 }
 
 /// Returns a query for a batch of a log's messages, each after its offset and a space.
-fn poll_statement((key, first): (&str, u64)) -> String {
+fn poll_statement(position: (&str, u64)) -> String {
+    let (key, first) = position;
     let key = quote(key);
     let last = first.saturating_add(POLL_MESSAGES_MAX - 1);
     format!(

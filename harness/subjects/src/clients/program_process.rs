@@ -81,11 +81,12 @@ impl Process {
 /// Exchanges requests and responses until the [`Process`] is dropped. The error describes why the
 /// process is unusable.
 async fn exchange(
-    (mut input, output): (ChildStdin, ChildStdout),
+    pipes: (ChildStdin, ChildStdout),
     requests: &mut mpsc::UnboundedReceiver<PendingRequest>,
     waiting: &mut Waiting,
     shared: bool,
 ) -> Result<(), String> {
+    let (mut input, output) = pipes;
     let mut output = BufReader::new(output).take(LINE_BYTES_MAX as u64);
     let mut unsent = Vec::new();
     let mut line = Vec::new();

@@ -169,7 +169,7 @@ mod tests {
 
     use super::*;
 
-    fn call(services: &mut Services, random: &mut dyn Rng, (src, dest): (&str, &str), body: Value) -> Value {
+    fn call(services: &mut Services, random: &mut dyn Rng, src: &str, dest: &str, body: Value) -> Value {
         let request = Message::new(src, dest, body);
         services.handle(&request, random).expect("the service exists").body
     }
@@ -179,7 +179,7 @@ mod tests {
         let mut services = Services::default();
         let mut random = stream(1, "test", 0);
         for service in ["lin-kv", "seq-kv"] {
-            let mut call = |body| call(&mut services, &mut random, ("n1", service), body);
+            let mut call = |body| call(&mut services, &mut random, "n1", service, body);
             let read = json!({ "type": "read", "key": 1, "msg_id": 7 });
             assert_eq!(call(read.clone())["code"], 20);
             assert_eq!(call(json!({ "type": "cas", "key": 1, "from": 0, "to": 1 }))["code"], 20);
@@ -189,7 +189,7 @@ mod tests {
             assert_eq!(call(read), json!({ "type": "read_ok", "value": 1, "in_reply_to": 7 }), "{service}");
             assert_eq!(call(json!({ "type": "delete", "key": 1 }))["code"], 10);
         }
-        let mut next = || call(&mut services, &mut random, ("n1", "lin-tso"), json!({ "type": "ts" }))["ts"].clone();
+        let mut next = || call(&mut services, &mut random, "n1", "lin-tso", json!({ "type": "ts" }))["ts"].clone();
         assert_eq!((next(), next()), (json!(0), json!(1)));
     }
 
@@ -200,10 +200,10 @@ mod tests {
         let mut stale = 0;
         let mut last = 0;
         for value in 1..200 {
-            call(&mut services, &mut random, ("n1", "seq-kv"), json!({ "type": "write", "key": "x", "value": value }));
-            let own = call(&mut services, &mut random, ("n1", "seq-kv"), json!({ "type": "read", "key": "x" }));
+            call(&mut services, &mut random, "n1", "seq-kv", json!({ "type": "write", "key": "x", "value": value }));
+            let own = call(&mut services, &mut random, "n1", "seq-kv", json!({ "type": "read", "key": "x" }));
             assert_eq!(own["value"], value, "a client reads its own write");
-            let read = call(&mut services, &mut random, ("n2", "seq-kv"), json!({ "type": "read", "key": "x" }));
+            let read = call(&mut services, &mut random, "n2", "seq-kv", json!({ "type": "read", "key": "x" }));
             let read = read["value"].as_u64().unwrap_or(0);
             assert!((last..=value).contains(&read), "{last} {read} {value}");
             stale += u64::from(read < value);
@@ -216,7 +216,7 @@ mod tests {
     fn replicas_of_the_last_write_wins_store_disagree_for_a_while() {
         let mut services = Services::default();
         let mut random = stream(1, "test", 0);
-        let mut call = |body| call(&mut services, &mut random, ("n1", "lww-kv"), body);
+        let mut call = |body| call(&mut services, &mut random, "n1", "lww-kv", body);
         let mut reply_types = BTreeSet::new();
         for key in 0..40 {
             call(json!({ "type": "write", "key": key, "value": 1 }));

@@ -188,8 +188,9 @@ impl Launcher {
         &self,
         program: &ProgramExit,
         number: usize,
-        (words, source): Program<'_>,
+        entry: Program<'_>,
     ) -> io::Result<(std::process::Command, Option<Collector<'_>>)> {
+        let (words, source) = entry;
         let places = &self.operator.places;
         let members = if program.is_check { places.members.initial() } else { places.members.lasting() };
         let place = Place { members, ..places.of(self.node) };
@@ -197,7 +198,7 @@ impl Launcher {
         let mut stored = self.stored.clone();
         stored.parameters.entry(JUNIT_PARAMETER.to_owned()).or_insert_with(|| junit.clone());
         let fill_in = |words| {
-            stored.fill_in_program(words, self.seed_and_seconds, (&place, &places.scripts)).map_err(io::Error::other)
+            stored.fill_in_program(words, self.seed_and_seconds, &place, &places.scripts).map_err(io::Error::other)
         };
         let mut words = fill_in(words)?;
         let source = match source {

@@ -59,7 +59,7 @@ impl SubjectOperator {
         };
         let load_began = Instant::now();
         let status =
-            self.execute(node, entry, (&words, Some(&command.directory)), (&output, errors.as_ref()), prepare).await?;
+            self.execute(node, entry, &words, Some(&command.directory), (&output, errors.as_ref()), prepare).await?;
 
         let standard_output = &self.redact(&without_colors(&output.full_text()?));
         let errors = errors.map(|errors| errors.full_text()).transpose()?.unwrap_or_default();

@@ -75,7 +75,8 @@ pub(crate) struct Programs {
 impl Programs {
     /// Prepares the programs of a plan, if it has any.
     pub(crate) fn new(
-        (plan, run): (&Plan, &RunDirectory),
+        plan: &Plan,
+        run: &RunDirectory,
         operator: &Arc<SubjectOperator>,
         assertions: &Arc<AssertionFiles>,
     ) -> anyhow::Result<Option<Programs>> {

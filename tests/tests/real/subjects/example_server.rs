@@ -28,7 +28,8 @@ fn a_crashed_client_is_reported_with_its_error_output() {
 
 /// Replaces `old` with `new` in the subject file of the server that syncs, and runs a short
 /// campaign with one kind of fault.
-fn run_changed(workdir: &TestDirectory, (old, new): (&str, &str), fault: &str) -> ProcessOutput {
+fn run_changed(workdir: &TestDirectory, change: (&str, &str), fault: &str) -> ProcessOutput {
+    let (old, new) = change;
     let system = fs::read_to_string(workdir.path().join("python.yaml")).expect("the file was written");
     assert!(system.contains(old), "{old}");
     workdir.file("changed.yaml", &system.replace(old, new));

@@ -216,7 +216,7 @@ fn shrinking_keeps_the_same_crash_whatever_the_report_says() {
     let crash = choose("the run", &report, &Facts::load(&run, &report).unwrap(), &Default::default()).unwrap();
     assert_eq!(crash.to_string(), "a node died: KeyError at server.py:3");
 
-    let trial = RealProcesses::new(hearsay_tests::program(), (1, 1), None, place.path().to_owned());
+    let trial = RealProcesses::new(hearsay_tests::program(), 1, 1, None, place.path().to_owned());
     let mut plan = Plan::load(&run.plan()).unwrap();
     assert!(trial.shows(&plan, &crash).is_some(), "{:?}", trial.broken());
     plan.faults.clear();

@@ -190,7 +190,8 @@ mod tests {
     const SET: (DataKind, bool) = (DataKind::Set, true);
     const COUNTER: (DataKind, bool) = (DataKind::Counter, true);
 
-    fn decode((kind, causal): (DataKind, bool), texts: &[&str]) -> (Content, Option<String>) {
+    fn decode(format: (DataKind, bool), texts: &[&str]) -> (Content, Option<String>) {
+        let (kind, causal) = format;
         let values: Vec<Value> = texts.iter().map(|text| Value(text.as_bytes().to_vec())).collect();
         Content::decode(kind, causal, &values)
     }

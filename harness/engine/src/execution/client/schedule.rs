@@ -64,7 +64,8 @@ pub enum Due {
 impl Schedule {
     /// Creates the schedule of the client in `slot`, out of `slots` in the run. `operations` must
     /// be sorted by time. An operation that is overdue by more than `overdue_skip_ms` is skipped.
-    pub fn new((slot, slots): (u64, u64), overdue_skip_ms: u64, operations: VecDeque<PlannedOperation>) -> Schedule {
+    pub fn new(share: (u64, u64), overdue_skip_ms: u64, operations: VecDeque<PlannedOperation>) -> Schedule {
+        let (slot, slots) = share;
         assert!(slot < slots, "client slot {slot} of {slots}");
         assert!(operations.iter().is_sorted_by_key(|operation| operation.at_ms), "operations must be sorted by time");
         Schedule {

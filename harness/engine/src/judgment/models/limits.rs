@@ -57,7 +57,8 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
 }
 
 /// A counter that no node reported is unknown rather than 0, because its name may be misspelled.
-fn check_counter(name: &str, total: Option<u64>, (min, max): (u64, u64), verdict: &mut Verdict) -> Finding {
+fn check_counter(name: &str, total: Option<u64>, bounds: (u64, u64), verdict: &mut Verdict) -> Finding {
+    let (min, max) = bounds;
     let Some(count) = total else {
         let sentence = format!("No node reported a counter named {name}. See metrics.jsonl for the valid names.");
         return Finding { judgement: Judgement::Unknown, sentence };

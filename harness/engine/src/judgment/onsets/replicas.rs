@@ -91,7 +91,7 @@ impl Key<'_> {
         let relapses = self.replicas().filter_map(|(node, periods)| Some((node, choose(periods)?)));
         let (node, [before, after]) = relapses.min_by_key(|(_, [_, after])| after.first())?;
         let right = format!("when {node} {}", describe(before));
-        Some(self.located(node, (before.last(), &right), (after.first(), &describe(after))))
+        Some(self.located(node, before.last(), &right, after.first(), &describe(after)))
     }
 
     /// Returns the relapse from which a replica has not recovered for good.
@@ -125,11 +125,11 @@ impl Key<'_> {
         let (time, node) = stuck.min()?;
         let via = missed.node.map(|node| format!(" via {node}")).unwrap_or_default();
         let right = format!("before the {}{via} ({})", missed.f, missed.index);
-        let located = self.located(node, (missed.time.start, &right), (time, &format!("still {}", describe(oldest))));
+        let located = self.located(node, missed.time.start, &right, time, &format!("still {}", describe(oldest)));
         Some(Located { is_missed_change: true, ..located })
     }
 
-    fn located(&self, node: NodeId, (from, right): (u64, &str), (to, wrong): (u64, &str)) -> Located {
+    fn located(&self, node: NodeId, from: u64, right: &str, to: u64, wrong: &str) -> Located {
         let sentence = format!(
             "{} was last right at {}, {right}. It was first wrong at {}, when {node} {wrong}.",
             self.name,

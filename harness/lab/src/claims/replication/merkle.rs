@@ -182,9 +182,10 @@ fn measure_exchanges(
     options: &Options,
     count: usize,
     differing: &[usize],
-    (merkle_depth, merkle_fan_out): (u8, u8),
+    tree: (u8, u8),
     repairs: &[NodeId],
 ) -> Result<Vec<Exchange>, String> {
+    let (merkle_depth, merkle_fan_out) = tree;
     let config = ClusterConfig {
         members: vec![N1, N2],
         replication: 2,

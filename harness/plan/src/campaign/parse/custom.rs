@@ -26,7 +26,7 @@ pub(super) fn read_custom_workload(
     reader: &mut Reader,
 ) -> Option<ParsedWorkload> {
     let fields = reader.section(node, "custom", CUSTOM_KEYS)?;
-    let load = read_load("custom", (node.place, &fields), cluster, true, reader);
+    let load = read_load("custom", node.place, &fields, cluster, true, reader);
     let model = fields.need("model", reader).and_then(|node| read_command(node, "model", reader));
     let operations = fields.need("operations", reader).and_then(|node| read_operations(node, reader));
     let (load, _, rate_place) = load?;

@@ -96,11 +96,11 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         None => Some(String::new()),
     };
 
-    let System { mut subject, cluster, zones } = read_system(root, &fields, (text, directory), reader)?;
+    let System { mut subject, cluster, zones } = read_system(root, &fields, text, directory, reader)?;
     let config = cluster.as_ref();
     let mut workload = fields.need("workload", reader).and_then(|node| {
         let node = take_named_levels(node, subject.as_mut().and_then(Option::as_mut), reader);
-        let mut workload = read_workload(&node, config, (subject.is_some(), directory), reader)?;
+        let mut workload = read_workload(&node, config, subject.is_some(), directory, reader)?;
         for subject in subject.iter().flatten() {
             use_default_levels(&mut workload.spec, subject);
         }
@@ -137,7 +137,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     let fault_phase = phases.as_ref().map(|(phases, place)| (phases.faults_ms, *place));
     let faults = match planned_steps {
         Some(_) => Some(None),
-        None => read_schedule(&fields, (config, &zones), loaded_subject, fault_phase, reader),
+        None => read_schedule(&fields, config, &zones, loaded_subject, fault_phase, reader),
     };
 
     let workload_spec = workload.as_ref().map(|workload| &workload.spec);
@@ -152,7 +152,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     };
     let mut expect = match (&subject, fields.get("expect")) {
         _ if let Some((steps, _)) = planned_steps => {
-            steps::read_expectations(&fields, steps, (workload_spec?, loaded_subject), reader)
+            steps::read_expectations(&fields, steps, workload_spec?, loaded_subject, reader)
         }
         (Some(subject), None) => {
             subject_expectations(subject.as_ref()?, workload_spec.zip(fields.get("workload"))?, reader)
@@ -165,7 +165,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         (None, None) if main_checker.is_some() => Some(BTreeMap::new()),
         (subject, _) => fields
             .need("expect", reader)
-            .and_then(|node| read_expectations(node, workload_spec, (subject.is_some(), loaded_subject), reader)),
+            .and_then(|node| read_expectations(node, workload_spec, subject.is_some(), loaded_subject, reader)),
     };
 
     if let Some(expect) = &mut expect
@@ -303,12 +303,7 @@ struct System {
 }
 
 /// Reads `subject`, `parameters`, `cluster` and `zones`.
-fn read_system(
-    root: &Node,
-    fields: &Fields<'_>,
-    (text, directory): (&str, &Path),
-    reader: &mut Reader,
-) -> Option<System> {
+fn read_system(root: &Node, fields: &Fields<'_>, text: &str, directory: &Path, reader: &mut Reader) -> Option<System> {
     if fields.get("subject").is_some() {
         let errors_before = reader.mistakes.len();
         refuse_node_keys(root, reader);
@@ -339,7 +334,8 @@ fn read_system(
 /// Reads `faults`. The inner value is `None` if the campaign has no faults.
 fn read_schedule(
     fields: &Fields<'_>,
-    (cluster, zones): (Option<&ClusterConfig>, &Zones),
+    cluster: Option<&ClusterConfig>,
+    zones: &Zones,
     subject: Option<&Subject>,
     phase: Option<(u64, Place)>,
     reader: &mut Reader,
@@ -348,7 +344,7 @@ fn read_schedule(
     let targets = Cluster::new(cluster.map_or(0, |cluster| count(&cluster.members)), subject, zones);
     let schedule = read_faults(node, &targets, phase, reader)?;
     if let Some(cluster) = cluster {
-        check_ring(&schedule, (cluster, zones, subject.is_some()), fields.get("swarm"), node, reader);
+        check_ring(&schedule, cluster, zones, subject.is_some(), fields.get("swarm"), node, reader);
     }
     Some(Some(schedule))
 }
@@ -492,7 +488,8 @@ fn read_limits(node: &Node, is_subject: bool, reader: &mut Reader) -> Option<BTr
 fn read_expectations(
     node: &Node,
     workload: Option<&WorkloadSpec>,
-    (is_subject, subject): (bool, Option<&Subject>),
+    is_subject: bool,
+    subject: Option<&Subject>,
     reader: &mut Reader,
 ) -> Option<BTreeMap<String, Expectation>> {
     let allowed = || join(["holds", "violated", "any"]);

@@ -30,7 +30,9 @@ pub(super) fn check_spares(schedule: &FaultSchedule, node: &Node, reader: &mut R
 /// and the mix while the ring changes.
 pub(super) fn check_ring(
     schedule: &FaultSchedule,
-    (config, zones, is_subject): (&ClusterConfig, &Zones, bool),
+    config: &ClusterConfig,
+    zones: &Zones,
+    is_subject: bool,
     swarm: Option<&Node>,
     node: &Node,
     reader: &mut Reader,

@@ -97,9 +97,10 @@ fn add_arguments(node: &Node, subject: &mut Subject, reader: &mut Reader) {
 /// nothing to check, reports an error at the workload's `node`, because every run would pass.
 pub(super) fn subject_expectations(
     subject: &Subject,
-    (workload, node): (&WorkloadSpec, &Node),
+    given: (&WorkloadSpec, &Node),
     reader: &mut Reader,
 ) -> Option<BTreeMap<String, Expectation>> {
+    let (workload, node) = given;
     let mut available = [workload.checkers(), &workload.checkers_on_demand()].concat();
     available.retain(|checker| !requires_own_node(checker, Some(workload), Some(subject)));
     let system = &subject.name;

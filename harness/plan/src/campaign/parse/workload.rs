@@ -26,7 +26,8 @@ pub(super) struct ParsedWorkload {
 pub(super) fn read_workload(
     node: &Node,
     cluster: Option<&ClusterConfig>,
-    (is_subject, directory): (bool, &Path),
+    is_subject: bool,
+    directory: &Path,
     reader: &mut Reader,
 ) -> Option<ParsedWorkload> {
     let (kind, parameters) = reader.choice(node, "workload", key_docs!(WORKLOAD_KEYS))?;
@@ -50,7 +51,7 @@ pub(super) fn read_workload(
     }
 
     let fields = reader.section(parameters, name, keys_of_workload(name))?;
-    let (load, mut mix, rate_place) = read_load(name, (parameters.place, &fields), cluster, is_subject, reader)?;
+    let (load, mut mix, rate_place) = read_load(name, parameters.place, &fields, cluster, is_subject, reader)?;
     if let ("set", false, 1..) = (name, is_subject, load.value_bytes) {
         let error =
             Mistake::new(fields.get("value_bytes")?.place, "Hearsay's own node cannot pad the elements of sets");
@@ -136,7 +137,8 @@ fn percentage_of(part: u32, others: u32) -> u32 {
 /// of `rate`. `place` is the position of the section.
 pub(super) fn read_load(
     workload: &str,
-    (place, fields): (Place, &Fields<'_>),
+    place: Place,
+    fields: &Fields<'_>,
     cluster: Option<&ClusterConfig>,
     is_subject: bool,
     reader: &mut Reader,

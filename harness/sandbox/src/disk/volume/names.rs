@@ -25,12 +25,14 @@ pub(in crate::disk) enum RenameMode {
     Exchange,
 }
 
-fn entry((parent, name): Location<'_>, target: Option<Ino>) -> (Ino, Change) {
+fn entry(location: Location<'_>, target: Option<Ino>) -> (Ino, Change) {
+    let (parent, name) = location;
     (parent, Change::Entry { name: name.to_owned(), target })
 }
 
 impl Volume {
-    pub(in crate::disk) fn lookup(&self, (parent, name): Location<'_>) -> Result<Ino> {
+    pub(in crate::disk) fn lookup(&self, location: Location<'_>) -> Result<Ino> {
+        let (parent, name) = location;
         if name.len() > NAME_BYTES_MAX {
             return Err(Errno::ENAMETOOLONG);
         }

@@ -29,7 +29,7 @@ impl Nftables {
         let numbers = self.filters.end..self.filters.end + filters.len() as u32;
         let mut batch = Batch::default();
         for (name, (pairs, filter)) in numbers.clone().map(name_of).zip(filters) {
-            self.create(NEW_SET, |writer| define_set(writer, (&name, DROPPED_ID + 1), 0, pairs.len()))?;
+            self.create(NEW_SET, |writer| define_set(writer, &name, DROPPED_ID + 1, 0, pairs.len()))?;
             for pairs in pairs.chunks(ELEMENTS_PER_MESSAGE) {
                 self.create(NEW_ELEMENTS, |writer| list_elements(writer, &name, pairs))?;
             }

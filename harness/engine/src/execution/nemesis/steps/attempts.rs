@@ -86,7 +86,8 @@ impl<'a> Sender<'a> {
 
     /// Sends an operation. A connection from before a fault must not decide its outcome, unless a fault on connections
     /// is meant to do that.
-    async fn perform(&self, operation: &Operation, (slot, node): (u64, NodeId)) -> HarnessResult<StepResponse> {
+    async fn perform(&self, operation: &Operation, target: (u64, NodeId)) -> HarnessResult<StepResponse> {
+        let (slot, node) = target;
         let Context { environment, probe, .. } = self.context;
         let is_disturbed =
             self.is_unreachable(node) || probe.injector.disrupts_connections() || probe.active().paused.contains(&node);
@@ -215,7 +216,8 @@ impl<'a> Sender<'a> {
     }
 
     /// Compares a result with the JSON text of `returns`. The elements of a set and siblings have no order.
-    fn is_equal(&self, (verb, key): (&str, &str), result: &Value, expected: &str) -> bool {
+    fn is_equal(&self, request: (&str, &str), result: &Value, expected: &str) -> bool {
+        let (verb, key) = request;
         let plan = self.context.plan;
         let is_read = matches!(verb, "read" | "read-local");
         let normalized = |value: Value| match value {

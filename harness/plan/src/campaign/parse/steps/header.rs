@@ -125,9 +125,10 @@ pub(in crate::campaign::parse) fn check_other_sections(
 /// Reads `phases`, of which a scenario has only `converge_within`.
 pub(in crate::campaign::parse) fn read_phases(
     node: Option<&Node>,
-    (steps, place): (&[Step], Place),
+    given: (&[Step], Place),
     reader: &mut Reader,
 ) -> Option<Phases> {
+    let (steps, place) = given;
     let empty = map(place, []);
     let fields = reader.section(node.unwrap_or(&empty), "phases", PHASES_KEYS)?;
     for name in ["warmup", "faults", "healed"] {
@@ -145,7 +146,8 @@ pub(in crate::campaign::parse) fn read_phases(
 pub(in crate::campaign::parse) fn read_expectations(
     fields: &Fields<'_>,
     steps: &[Step],
-    (workload, subject): (&WorkloadSpec, Option<&Subject>),
+    workload: &WorkloadSpec,
+    subject: Option<&Subject>,
     reader: &mut Reader,
 ) -> Option<BTreeMap<String, Expectation>> {
     let has_programs = workload.command().is_some_and(|spec| spec.programs().next().is_some());
@@ -166,7 +168,7 @@ pub(in crate::campaign::parse) fn read_expectations(
             || subject.is_some_and(|it| it.promised_checkers(workload.name()).into_keys().any(is_kept)));
 
     let mut expect = match (fields.get("expect"), subject) {
-        (Some(node), _) => read_named(node, (workload, subject), reader)?,
+        (Some(node), _) => read_named(node, workload, subject, reader)?,
         (None, _) if main_checker.is_some() => BTreeMap::new(),
         (None, _) if has_checks && !(keeps_promises && has_history && is_history_complete) => BTreeMap::new(),
         (None, Some(subject)) if (keeps_promises || !has_lower_level) && subject.client.exists() => {
@@ -207,7 +209,8 @@ fn may_lower_level(operation: &Operation, workload: &WorkloadSpec, subject: Opti
 
 fn read_named(
     node: &Node,
-    (workload, subject): (&WorkloadSpec, Option<&Subject>),
+    workload: &WorkloadSpec,
+    subject: Option<&Subject>,
     reader: &mut Reader,
 ) -> Option<BTreeMap<String, Expectation>> {
     let named = reader.map(node, "expect", "a map from models to verdicts, such as {convergence: holds}")?;
@@ -215,7 +218,7 @@ fn read_named(
     let mut expect = BTreeMap::new();
     if !models.is_empty() {
         let models = Node { place: node.place, value: Value::Map(models) };
-        expect = super::super::read_expectations(&models, Some(workload), (subject.is_some(), subject), reader)?;
+        expect = super::super::read_expectations(&models, Some(workload), subject.is_some(), subject, reader)?;
         expect.retain(|model, _| entry(node, model).is_some());
     }
     if let Some(verdict) = entry(node, STEPS) {
