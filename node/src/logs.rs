@@ -12,7 +12,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 ///
 /// # Errors
 /// Returns an error if the filter is invalid.
-pub fn start(filter: &str) -> Result<(), String> {
+pub(crate) fn start(filter: &str) -> Result<(), String> {
     let (source, text) = match std::env::var("RUST_LOG") {
         Ok(text) if !text.is_empty() => ("RUST_LOG", text),
         _ => ("log", filter.to_owned()),

@@ -29,7 +29,7 @@ pub fn client_name(cluster: &str, client: &str) -> String {
 ///
 /// # Errors
 /// Returns an error unless the certificate has exactly one DNS name, and it belongs to `cluster`.
-pub fn subject(certificate: &CertificateDer<'_>, cluster: &str) -> Result<Subject, String> {
+pub(crate) fn subject(certificate: &CertificateDer<'_>, cluster: &str) -> Result<Subject, String> {
     let parsed = EndEntityCert::try_from(certificate).map_err(|error| format!("unreadable certificate: {error}"))?;
     let names: Vec<&str> = parsed.valid_dns_names().collect();
     let [name] = names[..] else {

@@ -95,10 +95,15 @@ impl fmt::Display for Action {
     }
 }
 
+/// A text that is not an action. The message lists the allowed forms.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidAction(String);
+
 impl FromStr for Action {
-    type Err = String;
-    fn from_str(text: &str) -> Result<Action, String> {
-        let invalid_action = || format!("invalid action `{text}`; allowed: {ACTIONS_ALLOWED}");
+    type Err = InvalidAction;
+    fn from_str(text: &str) -> Result<Action, InvalidAction> {
+        let invalid_action = || InvalidAction(format!("invalid action `{text}`; allowed: {ACTIONS_ALLOWED}"));
         let (verb, rest) = text.split_once(' ').ok_or_else(invalid_action)?;
 
         match verb {
@@ -110,8 +115,8 @@ impl FromStr for Action {
                 let (name, rest) = named.ok_or_else(invalid_action)?;
                 let (key, value) = rest.split_once('=').ok_or_else(invalid_action)?;
                 let key = if key.is_empty() { String::new() } else { parse_key(key)? };
-                let value =
-                    serde_json::from_str(value).map_err(|error| format!("invalid JSON in `{text}`: {error}"))?;
+                let value = serde_json::from_str(value)
+                    .map_err(|error| InvalidAction(format!("invalid JSON in `{text}`: {error}")))?;
                 Ok(Action::Call(Box::new(Call { name: name.to_owned(), key, value })))
             }
             "write" | "add" | "update" | "scan" => {
@@ -121,11 +126,11 @@ impl FromStr for Action {
                 // Reject signs and leading zeros, so that each value has exactly one text form.
                 let leading_zero = value.len() > 1 && value.starts_with('0');
                 if leading_zero || !value.bytes().all(|byte| byte.is_ascii_digit()) {
-                    return Err(invalid_number());
+                    return Err(InvalidAction(invalid_number()));
                 }
 
                 let key = parse_key(key)?;
-                let value = value.parse().map_err(|_| invalid_number())?;
+                let value = value.parse().map_err(|_| InvalidAction(invalid_number()))?;
                 Ok(match verb {
                     "add" => Action::Add { key, value },
                     "update" => Action::Update { key, value },
@@ -138,12 +143,12 @@ impl FromStr for Action {
     }
 }
 
-pub(crate) fn parse_key(text: &str) -> Result<String, String> {
+pub(crate) fn parse_key(text: &str) -> Result<String, InvalidAction> {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | ':' | '/');
     if text.is_empty() || text.len() > KEY_LENGTH_MAX || !text.chars().all(plain) {
-        return Err(format!(
+        return Err(InvalidAction(format!(
             "invalid key `{text}`; allowed: 1 to {KEY_LENGTH_MAX} letters, digits and any of - _ . : /"
-        ));
+        )));
     }
     Ok(text.to_owned())
 }

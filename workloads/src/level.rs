@@ -121,9 +121,14 @@ impl fmt::Display for Level {
     }
 }
 
+/// A text that is not a consistency level.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid consistency level `{0}`; allowed: {WRITE_LEVELS_ALLOWED}")]
+pub struct InvalidLevel(String);
+
 impl FromStr for Level {
-    type Err = String;
-    fn from_str(text: &str) -> Result<Level, String> {
+    type Err = InvalidLevel;
+    fn from_str(text: &str) -> Result<Level, InvalidLevel> {
         match text {
             "one" => Ok(Level::One),
             "two" => Ok(Level::Two),
@@ -136,7 +141,7 @@ impl FromStr for Level {
             "each-quorum" => Ok(Level::EACH_QUORUM),
             number => match number.parse() {
                 Ok(count) if count > 0 && !RESERVED_COUNTS.contains(&count) => Ok(Level::Count(count)),
-                _ => Err(format!("invalid consistency level `{text}`; allowed: {WRITE_LEVELS_ALLOWED}")),
+                _ => Err(InvalidLevel(text.to_owned())),
             },
         }
     }
@@ -149,8 +154,8 @@ impl From<Level> for String {
 }
 
 impl TryFrom<String> for Level {
-    type Error = String;
-    fn try_from(text: String) -> Result<Level, String> {
+    type Error = InvalidLevel;
+    fn try_from(text: String) -> Result<Level, InvalidLevel> {
         text.parse()
     }
 }
@@ -175,7 +180,7 @@ mod tests {
         }
         for bad in ["", "0", "242", "256", "-1", "Quorum", "qurom"] {
             let message = bad.parse::<Level>().expect_err(bad);
-            assert!(message.ends_with(WRITE_LEVELS_ALLOWED), "{message}");
+            assert!(message.to_string().ends_with(WRITE_LEVELS_ALLOWED), "{message}");
         }
     }
 

@@ -30,7 +30,7 @@ mod stream;
 mod subjects;
 mod workload;
 
-pub use action::{ACTIONS_ALLOWED, Action, KEY_LENGTH_MAX};
+pub use action::{ACTIONS_ALLOWED, Action, InvalidAction, KEY_LENGTH_MAX};
 pub use campaigns::{TEST_CAMPAIGNS, all_campaigns, campaign};
 pub use collections::{CounterSpec, SetSpec};
 pub use command::{ASSERTIONS, COMMAND, CommandSpec, CommandWorkload, DriverStop, JUNIT_PARAMETER, ResultSource};
@@ -41,7 +41,7 @@ pub use data::{
 };
 pub use expectation::{Expectation, LIMITS, RECOVERY, RESTARTS};
 pub use hearsay_checkers::STALENESS;
-pub use level::{LEVELS_ALLOWED, Level, WRITE_LEVELS_ALLOWED, ZoneLevel};
+pub use level::{InvalidLevel, LEVELS_ALLOWED, Level, WRITE_LEVELS_ALLOWED, ZoneLevel};
 pub use membership::{MEMBERSHIP, MembershipSpec};
 pub use publish::{NEWS, PublishSpec};
 pub use register::{Hot, KeyChoice, Mix, RegisterSpec};

@@ -235,7 +235,7 @@ pub struct FinalEntry {
 const NANOS_PER_POSITION: u64 = 1_000_000;
 
 impl Registers {
-    /// Like [`Registers::to_history`], but maps text values to numbers starting at [`TEXT_VALUES`].
+    /// Converts the operations to a history, and maps text values to numbers starting at [`TEXT_VALUES`].
     pub(crate) fn named(&self) -> Result<History, Inconclusive> {
         let first_value = if self.values.is_some() { TEXT_VALUES } else { 0 };
         if self.clock == Clock::Nothing {
@@ -273,17 +273,5 @@ impl Registers {
         });
         let operations = operations.collect();
         Ok(History { operations, has_collections: false, notes: self.notes.clone() })
-    }
-
-    /// Converts the registers to a history with named keys and numeric values.
-    ///
-    /// # Errors
-    /// Returns a message if a value is not a non-negative integer, or if there is no real-time
-    /// order.
-    pub fn to_history(&self) -> Result<History, String> {
-        if self.values.is_some() {
-            return Err("This model requires every value to be a non-negative integer or nil.".to_owned());
-        }
-        self.named().map_err(|why| why.message)
     }
 }

@@ -32,18 +32,43 @@ use hearsay_support::OrderBy;
 
 use super::import::options::ImportOptions;
 use super::import::read_recording;
+use crate::HistoryError;
 use crate::checker::case::{Case, FaultWindow, FinalEntry, FinalNode, FinalState, Phase};
 use crate::history::event::{Event, EventType, Function, History, ProcessId};
 use crate::history::recording::format::Format;
+use crate::history::transactions::HistoryTooLarge;
 use crate::history::transactions::notation;
+use crate::import::ImportError;
 
 const MILLISECOND: u64 = 1_000_000;
+
+/// The reason why a text is not a valid case.
+#[derive(Debug, thiserror::Error)]
+pub enum NotationError {
+    /// A line does not follow the notation.
+    #[error("line {line}: {problem}")]
+    Line {
+        /// The number of the line, starting at 1.
+        line: usize,
+        /// What is wrong with it.
+        problem: String,
+    },
+    /// The operations do not form a history.
+    #[error(transparent)]
+    History(#[from] HistoryError),
+    /// The EDN maps or log lines cannot be read.
+    #[error(transparent)]
+    Import(#[from] ImportError),
+    /// There are too many transactions.
+    #[error(transparent)]
+    TooLarge(#[from] HistoryTooLarge),
+}
 
 /// Parses a case.
 ///
 /// # Errors
 /// Returns a message for the first line that cannot be parsed, or if the history is invalid.
-pub fn case(text: &str) -> Result<Case, String> {
+pub fn case(text: &str) -> Result<Case, NotationError> {
     let mut case = Case::default();
     let mut operations = String::new();
     let mut recorded = String::new();
@@ -55,7 +80,8 @@ pub fn case(text: &str) -> Result<Case, String> {
         recorded.push('\n');
         if let Some(of_line) = recording_format(line) {
             if *format.get_or_insert(of_line) != of_line {
-                return Err(format!("line {}: EDN maps and log lines cannot be mixed in one history", at + 1));
+                let problem = "EDN maps and log lines cannot be mixed in one history".to_owned();
+                return Err(NotationError::Line { line: at + 1, problem });
             }
             recorded.push_str(line);
             operations.push('\n');
@@ -90,7 +116,7 @@ pub fn case(text: &str) -> Result<Case, String> {
                 Ok(())
             }
         };
-        parsed.map_err(|problem| format!("line {}: {problem}", at + 1))?;
+        parsed.map_err(|problem| NotationError::Line { line: at + 1, problem })?;
 
         // Preserve line numbers for error messages.
         operations.push('\n');
@@ -102,7 +128,7 @@ pub fn case(text: &str) -> Result<Case, String> {
         // Move the leading newline to the end.
         let recorded = format!("{}\n", recorded.get(1..).unwrap_or_default());
         let options = ImportOptions { format, keyed: None };
-        case.recording = Some(read_recording(recorded.as_bytes(), &options).map_err(|error| error.to_string())?);
+        case.recording = Some(read_recording(recorded.as_bytes(), &options)?);
     }
     if !transactions.trim().is_empty() {
         case.transactions = Some(notation::transactions(&transactions)?);
@@ -164,21 +190,22 @@ fn parse_interval(text: &str) -> Result<(u64, Option<u64>), String> {
 ///
 /// # Errors
 /// Returns a message for the first line that cannot be parsed, or if the history is invalid.
-pub fn history(text: &str) -> Result<History, String> {
+pub fn history(text: &str) -> Result<History, NotationError> {
     let mut events: Vec<((u64, usize), Event)> = Vec::new();
     for (at, line) in text.lines().enumerate() {
         let line = line.split('#').next().unwrap_or_default().trim();
         if line.is_empty() {
             continue;
         }
-        let (invocation, completion) = operation(line).map_err(|problem| format!("line {}: {problem}", at + 1))?;
+        let (invocation, completion) =
+            operation(line).map_err(|problem| NotationError::Line { line: at + 1, problem })?;
         events.push(((invocation.time, at * 2), invocation));
         events.extend(completion.map(|completion| ((completion.time, at * 2 + 1), completion)));
     }
     events.order_by_key(|(order, _)| *order);
     let numbered = events.into_iter().enumerate();
     let events = numbered.map(|(index, (_, event))| Event { index: index as u64, ..event }).collect();
-    History::from_events(events).map_err(|error| error.to_string())
+    Ok(History::from_events(events)?)
 }
 
 fn operation(line: &str) -> Result<(Event, Option<Event>), String> {

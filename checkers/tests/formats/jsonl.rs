@@ -187,7 +187,7 @@ fn the_text_format_reports_errors() {
         ("p1 w x=5 [0..1] maybe", "line 1: unknown outcome `maybe`: expected ok, fail, info or a node such as @n1"),
         ("\nfinal n1 x", "line 2: expected key=value, such as x=7 or x=null"),
     ] {
-        assert_eq!(dsl::case(text).unwrap_err(), problem);
+        assert_eq!(dsl::case(text).unwrap_err().to_string(), problem);
     }
 }
 

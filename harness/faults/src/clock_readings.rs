@@ -13,6 +13,7 @@ use hearsay_core::NodeId;
 use hearsay_support::durations::milliseconds;
 
 use super::{CLOCK_SKEW_MIN_NS, ClockSkew, Evidence};
+use crate::ActionError;
 
 /// The maximum difference between a clock's measured and expected offset, in nanoseconds.
 const TOLERANCE_NS: u64 = CLOCK_SKEW_MIN_NS.unsigned_abs();
@@ -30,7 +31,7 @@ pub struct Reading {
 }
 
 /// The measurement of each node's clock, or the reason why it failed.
-pub type Readings = BTreeMap<NodeId, Result<Reading, String>>;
+pub type Readings = BTreeMap<NodeId, Result<Reading, ActionError>>;
 
 impl Reading {
     /// Creates a measurement of a clock that showed `wall_ns` at some time between `asked_ns` and
@@ -110,7 +111,7 @@ fn record_readings(evidence: &mut Evidence, clocks: &[ClockSkew], elapsed_ns: u6
 
 /// Returns a message for each clock that cannot be shown to be correct.
 pub fn still_off(readings: &Readings) -> Vec<String> {
-    let message = |(node, reading): (&NodeId, &Result<Reading, String>)| match reading {
+    let message = |(node, reading): (&NodeId, &Result<Reading, ActionError>)| match reading {
         Ok(reading) if reading.ahead_ns.unsigned_abs().saturating_add(reading.uncertainty_ns) < TOLERANCE_NS => None,
         Ok(reading) => Some(format!(
             "the clock of {node} is off by {}, with a measurement error of {}",
@@ -165,7 +166,7 @@ mod tests {
         // The clock gains 10% over 3 s.
         assert_eq!(bit(&skew(100, 100_000_000), 3, readings(0, 1), readings(400, 1)), Some(true));
         assert_eq!(bit(&skew(100, 100_000_000), 3, readings(0, 1), readings(100, 1)), Some(false), "it does not drift");
-        let silent: Readings = [(NodeId(1), Err("timed out".to_owned()))].into();
+        let silent: Readings = [(NodeId(1), Err("timed out".into()))].into();
         assert_eq!(bit(&skew(-500, 0), 3, readings(0, 1), silent), Some(false));
         assert_eq!(bit(&skew(-500, 0), 3, readings(0, 1), Readings::new()), Some(false));
     }
@@ -176,7 +177,7 @@ mod tests {
         for (ahead_ms, uncertainty_ms) in [(50, 1), (-50, 1), (0, 50)] {
             assert_eq!(still_off(&readings(ahead_ms, uncertainty_ms)).len(), 1, "{ahead_ms} {uncertainty_ms}");
         }
-        let silent: Readings = [(NodeId(1), Err("timed out".to_owned()))].into();
+        let silent: Readings = [(NodeId(1), Err("timed out".into()))].into();
         assert_eq!(still_off(&silent), ["n1 did not report its clock (timed out)"]);
     }
 }

@@ -70,7 +70,8 @@ pub(crate) async fn inject(
     evidence: &mut Evidence,
 ) -> HarnessResult<()> {
     let disruption = Disruption { resets, percent, affects_first: context.primitives.is_armed(), drops: false };
-    evidence.left_out = context.primitives.disrupt_connections(evidence, pairs, disruption).await?.err();
+    evidence.left_out =
+        context.primitives.disrupt_connections(evidence, pairs, disruption).await?.err().map(|error| error.0);
     Ok(())
 }
 

@@ -123,11 +123,21 @@ impl Event {
     ///
     /// # Errors
     /// Returns a message and a fix if the pattern is invalid or can never match.
-    pub fn matcher(&self) -> Result<EventMatcher, (String, &'static str)> {
+    pub fn matcher(&self) -> Result<EventMatcher, InvalidEventPattern> {
         let path = self.file_operation().map(|file| compile_path(&file.path)).transpose()?;
         let line = if let Event::Log(pattern) = self { Some(compile_line(pattern)?) } else { None };
         Ok(EventMatcher { event: self.clone(), path, line })
     }
+}
+
+/// The path or the line of an [`Event`] is not a usable pattern.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{message}; {help}")]
+pub struct InvalidEventPattern {
+    /// What is wrong.
+    pub message: String,
+    /// How to fix it.
+    pub help: &'static str,
 }
 
 /// An [`Event`] whose pattern is compiled.
@@ -159,10 +169,10 @@ impl EventMatcher {
     }
 }
 
-fn compile_path(pattern: &str) -> Result<Pattern, (String, &'static str)> {
+fn compile_path(pattern: &str) -> Result<Pattern, InvalidEventPattern> {
     if pattern.starts_with("{data}") || pattern.split('/').any(|part| matches!(part, "" | "..")) {
         let help = "give a path within the data directory, without a slash at either end, such as `wal/*.log`";
-        return Err((format!("the path `{pattern}` can never match"), help));
+        return Err(InvalidEventPattern { message: format!("the path `{pattern}` can never match"), help });
     }
 
     // As in `.gitignore`, a pattern without a slash matches a name in any directory.
@@ -173,22 +183,25 @@ fn compile_path(pattern: &str) -> Result<Pattern, (String, &'static str)> {
     };
     Pattern::new(&anchored).map_err(|error| {
         let help = "use `*` within a name, and `**` for any number of directories";
-        (format!("the path pattern `{pattern}` is invalid: {}", error.msg), help)
+        let message = format!("the path pattern `{pattern}` is invalid: {}", error.msg);
+        InvalidEventPattern { message, help }
     })
 }
 
-fn compile_line(pattern: &str) -> Result<Regex, (String, &'static str)> {
+fn compile_line(pattern: &str) -> Result<Regex, InvalidEventPattern> {
     // In double quotes, YAML turns `\b` into a backspace.
     if pattern.is_empty() || pattern.contains(['\u{8}', '\n']) {
         let message = "the log pattern is empty, or contains a backspace or a line break".to_owned();
-        return Err((message, "write the pattern on one line in single quotes, where YAML keeps backslashes"));
+        let help = "write the pattern on one line in single quotes, where YAML keeps backslashes";
+        return Err(InvalidEventPattern { message, help });
     }
 
     Regex::new(pattern).map_err(|error| {
         let error = error.to_string();
         let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
         let help = "put a backslash before special characters such as `(`";
-        (format!("the log pattern `{pattern}` is not a valid regular expression: {reason}"), help)
+        let message = format!("the log pattern `{pattern}` is not a valid regular expression: {reason}");
+        InvalidEventPattern { message, help }
     })
 }
 

@@ -25,15 +25,20 @@ impl FaultName {
     }
 }
 
-impl FromStr for FaultName {
-    type Err = String;
+/// A text that cannot name a custom fault.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid fault name `{0}`\nhelp: use {allowed}", allowed = FaultName::ALLOWED)]
+pub struct InvalidFaultName(String);
 
-    fn from_str(text: &str) -> Result<FaultName, String> {
+impl FromStr for FaultName {
+    type Err = InvalidFaultName;
+
+    fn from_str(text: &str) -> Result<FaultName, InvalidFaultName> {
         let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_".contains(&byte);
         // Shrinking renumbers every string in a fault that looks like a node's name.
         let is_node = matches!(Endpoint::try_from(text.to_owned()), Ok(Endpoint::Node(_)));
         if !(1..=LENGTH_MAX).contains(&text.len()) || !text.bytes().all(is_allowed) || is_node {
-            return Err(format!("invalid fault name `{text}`\nhelp: use {}", FaultName::ALLOWED));
+            return Err(InvalidFaultName(text.to_owned()));
         }
         let mut bytes = [0; LENGTH_MAX];
         bytes[..text.len()].copy_from_slice(text.as_bytes());
@@ -42,9 +47,9 @@ impl FromStr for FaultName {
 }
 
 impl TryFrom<String> for FaultName {
-    type Error = String;
+    type Error = InvalidFaultName;
 
-    fn try_from(text: String) -> Result<FaultName, String> {
+    fn try_from(text: String) -> Result<FaultName, InvalidFaultName> {
         text.parse()
     }
 }

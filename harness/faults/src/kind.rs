@@ -15,6 +15,7 @@ use super::{
     phases_after,
 };
 use crate::key;
+use crate::nodes::ImpossibleSize;
 use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Mistake, Node, Reader, Shape};
 use crate::trigger::WHEN;
 
@@ -308,7 +309,7 @@ pub(super) fn read_sizes(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut R
     let items = reader.one_or_more(node, "nodes", SIZES_ALLOWED)?;
     read_variants(items, reader, |item, reader| {
         let size: Size = reader.word(item, "nodes", SIZES_ALLOWED, |word| word.parse().ok())?;
-        if let Some(Err((message, allowed))) = nodes.map(|nodes| size.of(nodes)) {
+        if let Some(Err(ImpossibleSize { message, allowed })) = nodes.map(|nodes| size.of(nodes)) {
             reader.note(Mistake::new(item.place, message).allowed(allowed));
             return None;
         }

@@ -31,9 +31,14 @@ impl From<Endpoint> for String {
     }
 }
 
+/// A text that names neither a node nor the clients.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid endpoint `{0}`; allowed: n1, n2, ... or clients")]
+pub struct InvalidEndpoint(String);
+
 impl TryFrom<String> for Endpoint {
-    type Error = String;
-    fn try_from(text: String) -> Result<Endpoint, String> {
+    type Error = InvalidEndpoint;
+    fn try_from(text: String) -> Result<Endpoint, InvalidEndpoint> {
         if text == "clients" {
             return Ok(Endpoint::Clients);
         }
@@ -41,7 +46,7 @@ impl TryFrom<String> for Endpoint {
             .and_then(parse_number)
             .filter(|number| *number > 0)
             .map(|number| Endpoint::Node(NodeId(number)))
-            .ok_or_else(|| format!("invalid endpoint `{text}`; allowed: n1, n2, ... or clients"))
+            .ok_or(InvalidEndpoint(text))
     }
 }
 
@@ -93,24 +98,35 @@ pub enum Size {
 /// The valid sizes, for error messages.
 pub const SIZES_ALLOWED: &str = "one, minority, majority, all, or a number of nodes";
 
+/// A size that a cluster cannot have.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}; allowed: {allowed}")]
+pub struct ImpossibleSize {
+    /// What is wrong.
+    pub message: String,
+    /// The sizes that the cluster can have.
+    pub allowed: String,
+}
+
 impl Size {
-    /// Returns the number of targets in a cluster of `nodes`. If the size is impossible, the error
-    /// holds a message and the allowed values.
-    pub fn of(self, nodes: u16) -> Result<u16, (String, String)> {
+    /// Returns the number of targets in a cluster of `nodes`.
+    pub fn of(self, nodes: u16) -> Result<u16, ImpossibleSize> {
         let up_to = || format!("a number from 1 to {nodes}, unless you raise `cluster.nodes`");
         match self {
-            Size::Count(count) if count == 0 || count > nodes => {
-                Err((format!("a fault cannot affect {count} nodes in a cluster of {nodes}"), up_to()))
-            }
+            Size::Count(count) if count == 0 || count > nodes => Err(ImpossibleSize {
+                message: format!("a fault cannot affect {count} nodes in a cluster of {nodes}"),
+                allowed: up_to(),
+            }),
             Size::Count(count) => Ok(count),
-            Size::Minority if nodes < 3 => {
-                Err((format!("`minority` needs at least 3 nodes, but the cluster has {nodes}"), up_to()))
-            }
+            Size::Minority if nodes < 3 => Err(ImpossibleSize {
+                message: format!("`minority` needs at least 3 nodes, but the cluster has {nodes}"),
+                allowed: up_to(),
+            }),
             Size::Minority => Ok((nodes - 1) / 2),
-            Size::Majority if nodes < 3 => Err((
-                format!("`majority` is the same as `all` in a cluster of {nodes}"),
-                "all, unless you raise `cluster.nodes` to 3 or more".into(),
-            )),
+            Size::Majority if nodes < 3 => Err(ImpossibleSize {
+                message: format!("`majority` is the same as `all` in a cluster of {nodes}"),
+                allowed: "all, unless you raise `cluster.nodes` to 3 or more".into(),
+            }),
             Size::Majority => Ok(nodes / 2 + 1),
             Size::All => Ok(nodes),
         }
@@ -214,6 +230,9 @@ pub mod pairs {
         let (from, to) = text
             .split_once(" -> ")
             .ok_or_else(|| format!("invalid pair `{text}`; allowed: SOURCE -> DESTINATION, such as n1 -> n3"))?;
-        Ok((Endpoint::try_from(from.to_owned())?, Endpoint::try_from(to.to_owned())?))
+        Ok((
+            Endpoint::try_from(from.to_owned()).map_err(|error| error.to_string())?,
+            Endpoint::try_from(to.to_owned()).map_err(|error| error.to_string())?,
+        ))
     }
 }

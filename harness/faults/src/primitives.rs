@@ -22,6 +22,18 @@ use super::{ClockSkew, Disruption, Event, Evidence, Pair, Reading, Step, Trigger
 #[error("{0}")]
 pub struct HarnessError(pub String);
 
+/// The reason why a request, a command or a fault had no effect on the cluster. Unlike a [`HarnessError`], it is
+/// evidence, and the run continues.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct ActionError(pub String);
+
+impl From<&str> for ActionError {
+    fn from(reason: &str) -> ActionError {
+        ActionError(reason.to_owned())
+    }
+}
+
 /// The result of an action of the harness.
 pub type HarnessResult<T> = Result<T, HarnessError>;
 
@@ -173,22 +185,22 @@ pub trait Primitives {
 
     /// Sends a request to a node over a path that no fault affects. An error describes why there
     /// was no response.
-    async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, String>;
+    async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, ActionError>;
 
     /// Requests a node's status. Fields other than the incarnation, readiness and peers may be
     /// omitted.
-    async fn brief_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+    async fn brief_status(&self, node: NodeId) -> Result<ClientResponse, ActionError> {
         self.ask(node, ClientRequest::Status).await
     }
 
     /// Requests a node's status. The roots of its Merkle trees may be omitted.
-    async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+    async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, ActionError> {
         self.ask(node, ClientRequest::Status).await
     }
 
     /// Checks that a node responds over the clients' network path. An error describes why it did
     /// not.
-    async fn reach(&self, node: NodeId) -> Result<(), String>;
+    async fn reach(&self, node: NodeId) -> Result<(), ActionError>;
 
     /// Returns the current leader, or `None` if there is none or it is unknown.
     async fn leader(&self) -> Option<NodeId> {
@@ -196,7 +208,7 @@ pub trait Primitives {
     }
 
     /// Reads a node's wall clock and compares it with the harness's clock.
-    async fn read_clock(&self, node: NodeId) -> Result<Reading, String>;
+    async fn read_clock(&self, node: NodeId) -> Result<Reading, ActionError>;
 
     // Processes.
 
@@ -216,7 +228,7 @@ pub trait Primitives {
     /// Returns a future that removes a running node from the cluster with the system's own
     /// commands. Its error describes why the node is still a member. Returns `None` if an absent
     /// node stays a member, as in Hearsay's own cluster.
-    fn decommission(&self, _node: NodeId) -> Option<LocalBoxFuture<'_, Result<(), String>>> {
+    fn decommission(&self, _node: NodeId) -> Option<LocalBoxFuture<'_, Result<(), ActionError>>> {
         None
     }
 
@@ -242,8 +254,8 @@ pub trait Primitives {
 
     /// Runs the `inject` or `heal` command of the custom fault `name` for a node. Both results are a
     /// sentence that quotes the output. Returns `None` if the fault has no `heal` command.
-    async fn run_fault_command(&self, _node: NodeId, _name: &str, _step: Step) -> Option<Result<String, String>> {
-        Some(Err("this environment cannot run custom faults.".to_owned()))
+    async fn run_fault_command(&self, _node: NodeId, _name: &str, _step: Step) -> Option<Result<String, ActionError>> {
+        Some(Err("this environment cannot run custom faults.".into()))
     }
 
     /// Makes all later starts of a stopped node use the subject's `upgrade`.
@@ -273,7 +285,7 @@ pub trait Primitives {
         pairs: &[Pair],
         conditions: LinkConditions,
         blocked: &BTreeSet<Pair>,
-    ) -> HarnessResult<Result<(), String>>;
+    ) -> HarnessResult<Result<(), ActionError>>;
 
     /// Restores the links that this fault degraded. Records whether they were degraded as planned
     /// and whether they recovered.
@@ -286,7 +298,7 @@ pub trait Primitives {
         _evidence: &mut Evidence,
         _pairs: &[Pair],
         _disruption: Disruption,
-    ) -> HarnessResult<Result<(), String>> {
+    ) -> HarnessResult<Result<(), ActionError>> {
         Err(HarnessError("this environment has no TCP connections".to_owned()))
     }
 

@@ -8,9 +8,10 @@ use hearsay_core::ring::topology::Phase;
 use hearsay_core::{NodeId, RingReport};
 
 use super::Evidence;
+use crate::ActionError;
 
 /// Each node's view of the ring, or the reason why it is unavailable.
-pub type Rings = BTreeMap<NodeId, Result<RingReport, String>>;
+pub type Rings = BTreeMap<NodeId, Result<RingReport, ActionError>>;
 
 /// A change to the ring's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

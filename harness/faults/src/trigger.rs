@@ -3,6 +3,7 @@
 use hearsay_core::NodeId;
 use serde::{Deserialize, Serialize};
 
+use crate::event::InvalidEventPattern;
 use crate::event::{ANY_PATH, Event, FileOperation};
 use crate::key;
 use crate::nodes::node_names;
@@ -135,7 +136,7 @@ fn read_event(fields: &Fields<'_>, reader: &mut Reader) -> Option<Event> {
             }
         }
     }
-    if let Err((message, help)) = event.matcher() {
+    if let Err(InvalidEventPattern { message, help }) = event.matcher() {
         reader.note(Mistake::new(fields.get("log").or(fields.get("path"))?.place, message).help(help));
     }
     Some(event)

@@ -109,11 +109,22 @@ impl From<DiskSize> for String {
     }
 }
 
-impl TryFrom<String> for DiskSize {
-    type Error = String;
+/// An invalid value under `disk`.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DiskValueError {
+    /// The text is not an allowed size.
+    #[error("`size` cannot be `{0}`; use {SIZES_ALLOWED}")]
+    Size(String),
+    /// The text is not an allowed delay.
+    #[error("`writeback` cannot be `{0}`; use a duration from 1ms to 1h, or `{NEVER}`")]
+    Writeback(String),
+}
 
-    fn try_from(text: String) -> Result<DiskSize, String> {
-        DiskSize::parse(&text).ok_or_else(|| format!("`size` cannot be `{text}`; use {SIZES_ALLOWED}"))
+impl TryFrom<String> for DiskSize {
+    type Error = DiskValueError;
+
+    fn try_from(text: String) -> Result<DiskSize, DiskValueError> {
+        DiskSize::parse(&text).ok_or(DiskValueError::Size(text))
     }
 }
 
@@ -162,11 +173,11 @@ impl From<Writeback> for String {
 }
 
 impl TryFrom<String> for Writeback {
-    type Error = String;
+    type Error = DiskValueError;
 
-    fn try_from(text: String) -> Result<Writeback, String> {
+    fn try_from(text: String) -> Result<Writeback, DiskValueError> {
         let writeback = Node::parse(&text).ok().and_then(|node| Writeback::read(&node, &mut Reader::default()));
-        writeback.ok_or_else(|| format!("`writeback` cannot be `{text}`; use a duration from 1ms to 1h, or `{NEVER}`"))
+        writeback.ok_or(DiskValueError::Writeback(text))
     }
 }
 

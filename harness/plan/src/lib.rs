@@ -68,9 +68,9 @@ pub use hearsay_faults::{
 };
 pub use inputs::Inputs;
 pub use lasting::{LastingError, lost_nodes};
-pub use log_patterns::{FORBIDDEN_LOGS, LogMatcher, LogPatterns};
+pub use log_patterns::{FORBIDDEN_LOGS, InvalidLogPattern, LogMatcher, LogPatterns};
 pub use make::{add_standard_preload, make_plan};
-pub use manual_fault::ManualFault;
+pub use manual_fault::{ManualFault, ManualFaultError};
 pub use measures::Measure;
 pub use preload::{PRELOAD, Preload};
 pub use ring::{Coordinators, members_at_end, topology_at, topology_at_end};
@@ -81,7 +81,7 @@ pub use subject_faults::NODE_PORT;
 pub use swarm::make_swarm_plan;
 pub use trials::{PromiseTrial, scenario_trials};
 pub use triggers::Wait;
-pub use types::{Plan, PlannedFault, PlannedOperation};
+pub use types::{InvalidOperation, NotSimulated, Plan, PlannedFault, PlannedOperation};
 pub use zones::{Zone, Zones};
 
 /// The steps of scenarios.

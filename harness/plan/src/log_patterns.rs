@@ -35,9 +35,12 @@ impl LogPatterns {
     ///
     /// # Errors
     /// Returns an error if a pattern is invalid.
-    pub fn matcher(&self) -> Result<LogMatcher, String> {
-        let compile_all = |key, patterns: &[String]| -> Result<Vec<Regex>, String> {
-            patterns.iter().map(|pattern| compile(key, pattern).map_err(|error| error.to_string())).collect()
+    pub fn matcher(&self) -> Result<LogMatcher, InvalidLogPattern> {
+        let compile_all = |key, patterns: &[String]| -> Result<Vec<Regex>, InvalidLogPattern> {
+            patterns
+                .iter()
+                .map(|pattern| compile(key, pattern).map_err(|error| InvalidLogPattern(error.to_string())))
+                .collect()
         };
         Ok(LogMatcher {
             forbidden: compile_all("forbidden_logs", &self.forbidden)?,
@@ -65,6 +68,11 @@ impl LogPatterns {
         LogPatterns { forbidden: read_list("forbidden_logs"), allowed: read_list("allowed_logs") }
     }
 }
+
+/// A pattern that cannot be compiled. The message names the pattern and the fix.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidLogPattern(String);
 
 /// Compiled [`LogPatterns`]. Matching takes time in proportion to the length of a line.
 #[derive(Clone, Debug)]
@@ -137,7 +145,7 @@ mod tests {
         for plan in [make_plan(&campaign, 1), make_swarm_plan(&campaign, 1)] {
             assert_eq!(plan.log_patterns_of(NodeId(2)).forbidden, ["panic", "500"]);
             assert_eq!(plan.expect[FORBIDDEN_LOGS], Expectation::Holds);
-            assert!(plan.can_be_simulated().unwrap_err().contains("forbidden_logs"));
+            assert!(plan.can_be_simulated().unwrap_err().to_string().contains("forbidden_logs"));
             assert_eq!(Plan::from_yaml("plan.yaml".as_ref(), &plan.to_yaml()).unwrap(), plan);
         }
     }

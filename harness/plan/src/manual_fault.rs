@@ -20,6 +20,11 @@ use crate::{Plan, PlannedFault, subject_faults};
 /// Arguments have no position in a file.
 const PLACE: Place = Place { line: 1, column: 1 };
 
+/// The reason why the arguments describe no fault that can begin now.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct ManualFaultError(String);
+
 /// A fault that a user asks for. All errors are messages for that user.
 #[derive(Debug)]
 pub struct ManualFault<'a> {
@@ -34,12 +39,16 @@ impl<'a> ManualFault<'a> {
     ///
     /// # Errors
     /// Returns an error if the kind or a key is unknown, or if a key is repeated.
-    pub fn parse(plan: &'a Plan, name: &str, arguments: &'a [String]) -> Result<ManualFault<'a>, String> {
+    pub fn parse(plan: &'a Plan, name: &str, arguments: &'a [String]) -> Result<ManualFault<'a>, ManualFaultError> {
         let Some(kind) = KINDS.iter().find(|kind| kind.name == name) else {
             if plan.subject.as_ref().is_some_and(|subject| subject.fault_names().contains(&name)) {
-                return Err(format!("`{name}` is a custom fault\nhelp: write `custom name={name}`"));
+                return Err(ManualFaultError(format!("`{name}` is a custom fault\nhelp: write `custom name={name}`")));
             }
-            return Err(unknown("fault", name, &Vec::from_iter(FAULT_KINDS.iter().map(|(name, _)| *name))));
+            return Err(ManualFaultError(unknown(
+                "fault",
+                name,
+                &Vec::from_iter(FAULT_KINDS.iter().map(|(name, _)| *name)),
+            )));
         };
 
         let mut fault = ManualFault { plan, kind, targets: Vec::new(), parameters: Vec::new() };
@@ -73,7 +82,7 @@ impl<'a> ManualFault<'a> {
         members: &[NodeId],
         leader: Option<NodeId>,
         active: &[PlannedFault],
-    ) -> Result<PlannedFault, String> {
+    ) -> Result<PlannedFault, ManualFaultError> {
         let cluster =
             Cluster { members: members.to_vec(), subject: self.plan.subject.as_ref(), zones: &self.plan.zones };
         let targets = self.resolve_targets(&cluster, leader)?;
@@ -96,9 +105,11 @@ impl<'a> ManualFault<'a> {
             keep_links_to(other_side, &mut fault);
             let has_links = fault.pairs().is_some_and(|affected| !affected.pairs.is_empty());
             if targets.is_empty() || !has_links || targets.iter().any(|node| other_side.contains(node)) {
-                return Err("`from` needs links between two separate groups of nodes\n\
+                return Err(ManualFaultError(
+                    "`from` needs links between two separate groups of nodes\n\
                             help: name both groups, as in `partition n1 from=n2`"
-                    .to_owned());
+                        .to_owned(),
+                ));
             }
         }
         let fault = fault.limited_to(self.packets()?);
@@ -109,27 +120,27 @@ impl<'a> ManualFault<'a> {
         let may_conflict = |other: &&PlannedFault| [other.fault.kind(), self.kind.name] != ["partition"; 2];
         for other in active.iter().filter(may_conflict) {
             if let Some(conflict) = describe_conflict(other, &planned) {
-                return Err(format!("{conflict}\nhelp: run `hearsay fault heal {}` first", other.id));
+                return Err(ManualFaultError(format!("{conflict}\nhelp: run `hearsay fault heal {}` first", other.id)));
             }
         }
         Ok(planned)
     }
 
-    fn add_parameter(&mut self, key: &str, text: &str) -> Result<(), String> {
+    fn add_parameter(&mut self, key: &str, text: &str) -> Result<(), ManualFaultError> {
         if let Some(help) = campaign_key_help(key) {
-            return Err(format!("`{key}` applies only in a campaign\nhelp: {help}"));
+            return Err(ManualFaultError(format!("`{key}` applies only in a campaign\nhelp: {help}")));
         }
         let keys = ManualFault::keys(self.kind);
         if !keys.contains(&key) {
-            return Err(unknown("key", key, &keys));
+            return Err(ManualFaultError(unknown("key", key, &keys)));
         }
         if self.parameter(key).is_some() {
-            return Err(format!("`{key}` is given twice\nhelp: give each key once"));
+            return Err(ManualFaultError(format!("`{key}` is given twice\nhelp: give each key once")));
         }
 
         let invalid =
             |error: Mistake| format!("the value of `{key}` is {}\nhelp: write it as in a campaign", error.what);
-        self.parameters.push(entry(key, Node::parse(text).map_err(invalid)?.value));
+        self.parameters.push(entry(key, Node::parse(text).map_err(invalid).map_err(ManualFaultError)?.value));
         Ok(())
     }
 
@@ -137,7 +148,7 @@ impl<'a> ManualFault<'a> {
         self.parameters.iter().find(|(key, _)| key.name == name).map(|(_, node)| &node.value)
     }
 
-    fn resolve_targets(&self, cluster: &Cluster<'_>, leader: Option<NodeId>) -> Result<Vec<NodeId>, String> {
+    fn resolve_targets(&self, cluster: &Cluster<'_>, leader: Option<NodeId>) -> Result<Vec<NodeId>, ManualFaultError> {
         let mut targets = BTreeSet::new();
         for &name in &self.targets {
             let nodes = match cluster.resolve(name) {
@@ -149,10 +160,10 @@ impl<'a> ManualFault<'a> {
                 let members = Vec::from_iter(cluster.members.iter().map(NodeId::to_string));
                 let roles = cluster.groups();
                 let allowed = join(members.iter().map(String::as_str).chain(roles).chain(["leader", "all"]));
-                return Err(format!(
+                return Err(ManualFaultError(format!(
                     "unknown target `{name}`\nallowed: {allowed}\n\
                      help: name one of these targets, or write a parameter as KEY=VALUE"
-                ));
+                )));
             }
             targets.extend(nodes);
         }
@@ -160,7 +171,7 @@ impl<'a> ManualFault<'a> {
     }
 
     /// Generates a fault as if `nodes` were the entire cluster.
-    fn draw(&self, nodes: &[NodeId], number: u64) -> Result<Fault, String> {
+    fn draw(&self, nodes: &[NodeId], number: u64) -> Result<Fault, ManualFaultError> {
         let count = count(nodes);
         let mut parameters = self.parameters.clone();
         parameters.push(entry("for", Value::Text(show_ms(FAULT_MIN_MS))));
@@ -172,21 +183,23 @@ impl<'a> ManualFault<'a> {
         let mut reader = Reader::default();
         let kind = read_kind(self.kind.name, &parameters, Some(count), &mut reader);
         if let Some(error) = reader.mistakes.into_iter().next() {
-            return Err(self.describe(error));
+            return Err(ManualFaultError(self.describe(error)));
         }
         let Some([variant]) = kind.as_ref().map(|kind| kind.variants.as_slice()) else {
-            return Err("a list of alternatives describes several faults\nhelp: give each key one value".to_owned());
+            return Err(ManualFaultError(
+                "a list of alternatives describes several faults\nhelp: give each key one value".to_owned(),
+            ));
         };
 
         Ok(draw_among(*variant, nodes, &mut stream(self.plan.seed, "manual-fault", number)))
     }
 
     /// Generates a fault on the connections from the callers in `from` to the targets.
-    fn disruption(&self, targets: &[NodeId], cluster: &Cluster<'_>, number: u64) -> Result<Fault, String> {
+    fn disruption(&self, targets: &[NodeId], cluster: &Cluster<'_>, number: u64) -> Result<Fault, ManualFaultError> {
         let callers = self.callers(cluster)?;
         let servers = if targets.is_empty() { cluster.servers(callers.as_ref()) } else { targets.to_vec() };
         if let Some((message, help)) = cluster.caller_problem(&servers, callers.as_ref()) {
-            return Err(format!("{message}\nhelp: {help}"));
+            return Err(ManualFaultError(format!("{message}\nhelp: {help}")));
         }
 
         let mut fault = self.draw(&servers, number)?;
@@ -195,18 +208,20 @@ impl<'a> ManualFault<'a> {
     }
 
     /// Reads `from`. Returns `None` for the default.
-    fn callers(&self, cluster: &Cluster<'_>) -> Result<Option<Target>, String> {
+    fn callers(&self, cluster: &Cluster<'_>) -> Result<Option<Target>, ManualFaultError> {
         let Some((_, node)) = self.parameters.iter().find(|(key, _)| key.name == "from") else { return Ok(None) };
         let mut reader = Reader::default();
         match (cluster.read_callers(self.kind.name, node, &mut reader), reader.mistakes.pop()) {
-            (_, Some(error)) => Err(self.describe(error)),
-            (Some(Target::Zone), _) => Err("only a campaign can choose a random zone\nhelp: name the zone".to_owned()),
+            (_, Some(error)) => Err(ManualFaultError(self.describe(error))),
+            (Some(Target::Zone), _) => {
+                Err(ManualFaultError("only a campaign can choose a random zone\nhelp: name the zone".to_owned()))
+            }
             (callers, _) => Ok(callers),
         }
     }
 
     /// Reads the keys that limit a fault to some packets.
-    fn packets(&self) -> Result<PacketChoice, String> {
+    fn packets(&self) -> Result<PacketChoice, ManualFaultError> {
         let keys = match self.kind.name {
             Partition::NAME => Partition::PARAMETERS,
             Links::NAME => Links::PARAMETERS,
@@ -216,7 +231,10 @@ impl<'a> ManualFault<'a> {
         let mut reader = Reader::default();
         let fields = reader.section(&parameters, self.kind.name, keys);
         let packets = fields.and_then(|fields| PacketChoice::read(&fields, &mut reader));
-        reader.mistakes.pop().map_or(Ok(packets.unwrap_or_default()), |error| Err(self.describe(error)))
+        reader
+            .mistakes
+            .pop()
+            .map_or(Ok(packets.unwrap_or_default()), |error| Err(ManualFaultError(self.describe(error))))
     }
 
     fn has_nodes_key(&self) -> bool {
@@ -224,7 +242,7 @@ impl<'a> ManualFault<'a> {
     }
 
     /// Separates the targets from the other members, or from the clients.
-    fn partition(&self, targets: &[NodeId], cluster: &Cluster<'_>) -> Result<Fault, String> {
+    fn partition(&self, targets: &[NodeId], cluster: &Cluster<'_>) -> Result<Fault, ManualFaultError> {
         let shape = match self.parameter("shapes") {
             None if targets.len() == 1 => Ok(PartitionShape::IsolateOne),
             None => Ok(PartitionShape::Halves),
@@ -235,39 +253,45 @@ impl<'a> ManualFault<'a> {
             Ok(shape @ (PartitionShape::Halves | PartitionShape::OneWay | PartitionShape::Clients)) => shape,
             Ok(shape @ PartitionShape::IsolateOne) if targets.len() == 1 => shape,
             _ => {
-                return Err("this value of `shapes` cannot be combined with these targets\n\
+                return Err(ManualFaultError(
+                    "this value of `shapes` cannot be combined with these targets\n\
                             help: use `one-way` or `clients`, or remove either `shapes` or the targets"
-                    .to_owned());
+                        .to_owned(),
+                ));
             }
         };
 
         let blocked = cluster.separate(targets, shape);
         if blocked.is_empty() {
-            return Err("the partition has no node on its other side\n\
+            return Err(ManualFaultError(
+                "the partition has no node on its other side\n\
                         help: name fewer nodes, or add `shapes=clients` to separate the nodes from this shell"
-                .to_owned());
+                    .to_owned(),
+            ));
         }
         Ok(Fault::Partition { blocked, shape })
     }
 
     /// Checks that the fault affects its targets, and that the system under test supports it.
-    fn check(&self, fault: &Fault, targets: &[NodeId]) -> Result<(), String> {
+    fn check(&self, fault: &Fault, targets: &[NodeId]) -> Result<(), ManualFaultError> {
         let name = self.kind.name;
         let subject = self.plan.subject.as_ref();
         if fault.changes_ring() && !targets.is_empty() {
-            return Err(format!("the campaign chooses the nodes of `{name}`\nhelp: remove the targets"));
+            return Err(ManualFaultError(format!(
+                "the campaign chooses the nodes of `{name}`\nhelp: remove the targets"
+            )));
         }
         if targets.len() > 1 && fault.pairs().is_none() && !self.has_nodes_key() {
-            return Err(format!("`{name}` affects only one node\nhelp: name one node"));
+            return Err(ManualFaultError(format!("`{name}` affects only one node\nhelp: name one node")));
         }
         if subject.is_some()
             && let Fault::Clock { clocks } = fault
             && clocks.iter().any(|clock| clock.drift_ppb != 0)
         {
-            return Err("the clocks of a subject cannot drift\nhelp: remove `drift`".to_owned());
+            return Err(ManualFaultError("the clocks of a subject cannot drift\nhelp: remove `drift`".to_owned()));
         }
         let problem = subject_faults::problem(fault, &fault.processes(), subject);
-        problem.map_or(Ok(()), |(message, help)| Err(format!("{message}\nhelp: {help}")))
+        problem.map_or(Ok(()), |(message, help)| Err(ManualFaultError(format!("{message}\nhelp: {help}"))))
     }
 
     fn describe(&self, error: Mistake) -> String {
@@ -288,10 +312,12 @@ impl<'a> ManualFault<'a> {
 }
 
 /// Limits a `links` fault to the links that begin or end at a target.
-fn limit_links(mut fault: Fault, targets: &[NodeId]) -> Result<Fault, String> {
+fn limit_links(mut fault: Fault, targets: &[NodeId]) -> Result<Fault, ManualFaultError> {
     let Fault::Links { impaired, scope: LinkScope::Nodes | LinkScope::Clients | LinkScope::All, .. } = &mut fault
     else {
-        return Err("this value of `between` chooses its own nodes\nhelp: remove `between` or the targets".to_owned());
+        return Err(ManualFaultError(
+            "this value of `between` chooses its own nodes\nhelp: remove `between` or the targets".to_owned(),
+        ));
     };
     keep_links_of(targets, impaired);
     Ok(fault)

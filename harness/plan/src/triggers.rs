@@ -89,7 +89,7 @@ impl Plan {
         if trigger.event == Event::LeaderChange && !self.subject.as_ref().is_some_and(Subject::can_name_leader) {
             return Some("the system cannot name its leader".to_owned());
         }
-        trigger.event.matcher().err().map(|(message, help)| format!("{message}; {help}"))
+        trigger.event.matcher().err().map(|error| error.to_string())
     }
 }
 
@@ -126,7 +126,7 @@ mod tests {
     fn the_simulator_refuses_a_trigger_and_a_trigger_needs_its_fault() {
         let campaign = campaign("cluster: {nodes: 3}", "crash: {nodes: one, for: 1s, when: {after: sync}}").unwrap();
         let mut plan = make_plan(&campaign, 1);
-        assert!(plan.can_be_simulated().unwrap_err().contains("cannot wait for an event"));
+        assert!(plan.can_be_simulated().unwrap_err().to_string().contains("cannot wait for an event"));
 
         plan.faults.remove(0);
         assert!(plan.validate()[0].contains("names f1"));

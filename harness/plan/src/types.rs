@@ -12,6 +12,7 @@ use std::sync::Arc;
 use hearsay_core::ring::Ring;
 use hearsay_core::ring::topology::{MemberMap, RingMember, Topology};
 use hearsay_core::{ClusterConfig, NodeId};
+use hearsay_workloads::InvalidAction;
 use hearsay_workloads::{ACTIONS_ALLOWED, Level};
 use serde::{Deserialize, Serialize};
 
@@ -167,9 +168,46 @@ impl fmt::Display for PlannedOperation {
     }
 }
 
+/// A text that is not an operation of a plan.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidOperation {
+    /// The time, the client or the node is missing or malformed.
+    #[error(
+        "invalid operation `{0}`; allowed: MILLISECONDS cCLIENT nNODE ACTION, such as `1203 c4 n2 write k7=311`; \
+         an action is {ACTIONS_ALLOWED}"
+    )]
+    Form(String),
+    /// The action is malformed.
+    #[error(transparent)]
+    Action(#[from] InvalidAction),
+}
+
+/// The reason why the simulator cannot run a plan.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NotSimulated {
+    /// The plan has `disk` settings.
+    #[error("the `disk` settings have no effect in the simulator")]
+    Disk,
+    /// A disk fails in a mode other than `permanent`.
+    #[error("the simulator supports only `mode: permanent` of the `failing-disk` fault")]
+    FailureMode,
+    /// The plan has `forbidden_logs`.
+    #[error("`forbidden_logs` cannot be checked in the simulator, whose nodes write no logs")]
+    Logs,
+    /// A fault waits for an event.
+    #[error("a fault cannot wait for an event in the simulator, whose nodes have no files or logs")]
+    Events,
+    /// A fault sets an `mtu`.
+    #[error("`mtu` has no effect in the simulator, which does not split messages into packets")]
+    Mtu,
+    /// The plan tests the subject of this name.
+    #[error("{0} cannot be simulated; only Hearsay's own node can")]
+    Subject(String),
+}
+
 impl FromStr for PlannedOperation {
-    type Err = String;
-    fn from_str(text: &str) -> Result<PlannedOperation, String> {
+    type Err = InvalidOperation;
+    fn from_str(text: &str) -> Result<PlannedOperation, InvalidOperation> {
         let parse = || -> Option<(u64, u32, NodeId, &str)> {
             let mut parts = text.splitn(4, ' ');
             let at_ms = parse_number(parts.next()?)?;
@@ -177,12 +215,7 @@ impl FromStr for PlannedOperation {
             let node = parse_number(parts.next()?.strip_prefix('n')?).map(NodeId)?;
             Some((at_ms, client, node, parts.next()?))
         };
-        let (at_ms, client, node, action) = parse().ok_or_else(|| {
-            format!(
-                "invalid operation `{text}`; allowed: MILLISECONDS cCLIENT nNODE ACTION, such as `1203 c4 n2 write k7=311`; \
-                 an action is {ACTIONS_ALLOWED}"
-            )
-        })?;
+        let (at_ms, client, node, action) = parse().ok_or_else(|| InvalidOperation::Form(text.to_owned()))?;
         Ok(PlannedOperation { at_ms, client, node, action: action.parse()? })
     }
 }
@@ -194,8 +227,8 @@ impl From<PlannedOperation> for String {
 }
 
 impl TryFrom<String> for PlannedOperation {
-    type Error = String;
-    fn try_from(text: String) -> Result<PlannedOperation, String> {
+    type Error = InvalidOperation;
+    fn try_from(text: String) -> Result<PlannedOperation, InvalidOperation> {
         text.parse()
     }
 }
@@ -279,23 +312,19 @@ impl Plan {
     ///
     /// # Errors
     /// Returns an error if the plan has a subject or uses a feature that the simulator lacks.
-    pub fn can_be_simulated(&self) -> Result<(), String> {
+    pub fn can_be_simulated(&self) -> Result<(), NotSimulated> {
         match &self.subject {
-            None if !self.disk.is_empty() => Err("the `disk` settings have no effect in the simulator".to_owned()),
+            None if !self.disk.is_empty() => Err(NotSimulated::Disk),
             None if self.disk_failure.is_some_and(|mode| mode != crate::FailureMode::Permanent) => {
-                Err("the simulator supports only `mode: permanent` of the `failing-disk` fault".to_owned())
+                Err(NotSimulated::FailureMode)
             }
-            None if self.checks_logs() => {
-                Err("`forbidden_logs` cannot be checked in the simulator, whose nodes write no logs".to_owned())
-            }
-            None if self.waits_for_events() => {
-                Err("a fault cannot wait for an event in the simulator, whose nodes have no files or logs".to_owned())
-            }
+            None if self.checks_logs() => Err(NotSimulated::Logs),
+            None if self.waits_for_events() => Err(NotSimulated::Events),
             None if self.faults.iter().any(|planned| matches!(planned.fault, Fault::NarrowLinks { .. })) => {
-                Err("`mtu` has no effect in the simulator, which does not split messages into packets".to_owned())
+                Err(NotSimulated::Mtu)
             }
             None => Ok(()),
-            Some(subject) => Err(format!("{} cannot be simulated; only Hearsay's own node can", subject.name)),
+            Some(subject) => Err(NotSimulated::Subject(subject.name.clone())),
         }
     }
 }

@@ -519,7 +519,7 @@ proptest! {
     fn any_text_round_trips_or_is_rejected(text in "([0-9+]{1,3} )?(c[0-9]{1,2} )?(n[0-9]{1,2} )?(read|write|delete|dance)? ?k?[0-9= -]{0,5}") {
         match text.parse::<PlannedOperation>() {
             Ok(operation) => prop_assert_eq!(operation.to_string(), text),
-            Err(message) => prop_assert!(message.contains("allowed: "), "{}", message),
+            Err(message) => prop_assert!(message.to_string().contains("allowed: "), "{}", message),
         }
     }
 }
@@ -547,7 +547,7 @@ fn operations_have_the_expected_text_form() {
         ("1 c4 n2 read k 7", "invalid key"),
     ] {
         let message = parse(text).expect_err(text);
-        assert!(message.contains(part) && message.contains("allowed: "), "{text}: {message}");
+        assert!(message.to_string().contains(part) && message.to_string().contains("allowed: "), "{text}: {message}");
     }
 }
 

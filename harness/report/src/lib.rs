@@ -28,7 +28,4 @@ pub use batch::tally::{BatchTally, CampaignTally, unavailable_clause};
 pub use digest::{render_digest, worst_of};
 pub use hearsay_support::counted;
 pub use layout::Layout;
-pub use text::{
-    header, render, render_brief, render_judgement, render_judgement_with_keys, render_verdicts, simulated_header,
-    verdict_line,
-};
+pub use text::{header, render, render_judgement, render_verdicts, simulated_header, verdict_line};

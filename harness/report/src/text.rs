@@ -54,29 +54,13 @@ pub fn render(report: &RunReport) -> String {
     Layout::default().run(report, true)
 }
 
-/// Renders the report at the terminal's width. Coverage probes are counted but not listed.
-pub fn render_brief(report: &RunReport) -> String {
-    Layout::terminal().run(report, false)
-}
-
 /// Returns a single line with a run's verdict, directory and replay command, for `--quiet`.
 pub fn verdict_line(report: &RunReport) -> String {
     format!("{}; evidence: {}; replay: {}\n", format_verdict(report), report.directory, report.replay)
 }
 
-/// Renders the result of checking a stored run again, at the terminal's width.
+/// Renders the verdicts of a check, and lists the violating keys if the user asked for them.
 pub fn render_judgement(
-    title: &str,
-    notes: &[String],
-    results: &Results,
-    problems: &[Problem],
-    outcome: Outcome,
-) -> String {
-    render_judgement_with_keys(title, notes, results, None, problems, outcome)
-}
-
-/// Works like [`render_judgement`], and lists the violating keys if the user asked for them.
-pub fn render_judgement_with_keys(
     title: &str,
     notes: &[String],
     results: &Results,

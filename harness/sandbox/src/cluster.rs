@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use hearsay_core::NodeId;
+use hearsay_faults::ActionError;
 use hearsay_node::certificates::Authority;
 use hearsay_node::client::ClientEndpoint;
 use hearsay_node::config::{Address, CertificatePaths, JoinConfig, Member, NodeConfig, ZoneConfig};
@@ -208,8 +209,8 @@ impl Cluster {
     ///
     /// # Errors
     /// Returns the condition that was still unmet at the timeout.
-    pub async fn wait_for_health(&self, plan: &Plan) -> Result<Duration, String> {
-        let firewall = FirewallKind::default().open(1).map_err(|error| error.to_string())?;
+    pub async fn wait_for_health(&self, plan: &Plan) -> Result<Duration, ActionError> {
+        let firewall = FirewallKind::default().open(1).map_err(|error| ActionError(error.to_string()))?;
         let machine = self.machine(firewall);
         ClusterProbe::from_plan(plan, &machine, POLL_INTERVAL).wait_until_healthy(self.ready_within()).await
     }

@@ -270,7 +270,7 @@ fn disk_check(problem: Option<String>, disks: DiskKind) -> Check {
 /// Tests the features inside the probe's sandbox, prints the results as JSON, and returns the exit
 /// code.
 pub(super) fn probe() -> i32 {
-    let mut probe = Probe { tun: Emulator::open().err(), ..Probe::default() };
+    let mut probe = Probe { tun: Emulator::open().err().map(|error| error.0), ..Probe::default() };
     let nodes = [NodeId(1), NodeId(2)];
     let network = Network::create(&Sandbox::inside(), &nodes).map_err(|error| error.to_string());
     match &network {

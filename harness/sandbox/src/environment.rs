@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use async_trait::async_trait;
 use hearsay_checkers::{Case, FinalState};
 use hearsay_core::NodeId;
+use hearsay_faults::ActionError;
 use tokio::sync::watch;
 
 use crate::overload::{Monitor, nanoseconds};
@@ -167,7 +168,7 @@ impl<T: Testbed> Cluster for LiveEnvironment<'_, T> {
         self.testbed.primitives()
     }
 
-    async fn set_up(&self) -> Result<(), String> {
+    async fn set_up(&self) -> Result<(), ActionError> {
         self.testbed.set_up().await
     }
 
@@ -280,7 +281,7 @@ impl<T: Testbed> hearsay_engine::Inspection for LiveEnvironment<'_, T> {
         self.testbed.configure(node, parameters)
     }
 
-    async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String> {
+    async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, ActionError> {
         self.testbed.read_copies(node, keys).await
     }
 

@@ -128,7 +128,7 @@ impl EventWatch {
     }
 
     pub(crate) fn arm(&self, trigger: &Trigger) -> Result<(), String> {
-        let matcher = trigger.event.matcher().map_err(|(message, _)| message)?;
+        let matcher = trigger.event.matcher().map_err(|error| error.message)?;
         // Earlier lines must not count.
         for &node in &trigger.nodes {
             self.drain_log(node);

@@ -107,7 +107,7 @@ async fn start_run_and_stop<S: System>(
     if has_bad_links || plan.zones.have_latency() {
         let links = BadLinks::for_plan(Arc::clone(system.network()), plan)?;
         if let Err(reason) = &links {
-            unavailable.extend(EMULATED_KINDS.map(|kind| (kind, reason.clone())));
+            unavailable.extend(EMULATED_KINDS.map(|kind| (kind, reason.to_string())));
         }
         machine = machine.with_links(links);
     }

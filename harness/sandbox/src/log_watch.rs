@@ -24,7 +24,7 @@ pub(crate) struct LogWatch {
 impl LogWatch {
     /// Opens the logs in `directory` and follows them. The nodes must not have started yet.
     pub(crate) fn start(plan: &Plan, directory: &Path) -> anyhow::Result<LogWatch> {
-        let checker = LogChecker::from_plan(plan, 1).map_err(anyhow::Error::msg)?;
+        let checker = LogChecker::from_plan(plan, 1)?;
         let nodes = checker.nodes();
         let began = Instant::now();
         let mut watch = LogWatch { began, checker: Arc::new(Mutex::new(checker)), logs: Vec::new() };

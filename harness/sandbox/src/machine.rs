@@ -29,6 +29,7 @@ use std::{fs, io};
 use async_trait::async_trait;
 use futures::future::LocalBoxFuture;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
+use hearsay_faults::ActionError;
 use hearsay_node::clock_correction::Correction;
 use nix::errno::Errno;
 use tokio::sync::watch;
@@ -90,13 +91,13 @@ pub struct Machine {
 struct Tools {
     partitions: Partitions,
     /// The link emulator, or the reason why it is unavailable.
-    links: Result<BadLinks, String>,
+    links: Result<BadLinks, ActionError>,
 }
 
 impl Machine {
     /// Creates a machine from its nodes and a firewall that blocks nothing yet.
     pub fn new(firewall: Box<dyn Firewall>, nodes: Nodes) -> Machine {
-        let links = Err("link faults are not enabled for this run".to_owned());
+        let links = Err("link faults are not enabled for this run".into());
         Machine {
             began: Mutex::new(Instant::now()),
             nodes,
@@ -119,7 +120,7 @@ impl Machine {
 
     /// Enables link faults. If `links` is an error, link faults are skipped, and their evidence
     /// gives that reason.
-    pub fn with_links(self, links: Result<BadLinks, String>) -> Machine {
+    pub fn with_links(self, links: Result<BadLinks, ActionError>) -> Machine {
         lock(&self.tools).links = links;
         self
     }
@@ -249,21 +250,21 @@ impl Primitives for Machine {
         self.operator.is_none()
     }
 
-    async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, String> {
+    async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, ActionError> {
         let [own, _] = self.observers.as_ref().ok_or("this environment cannot query nodes")?;
         own.ask(node, &request).await
     }
 
-    async fn brief_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+    async fn brief_status(&self, node: NodeId) -> Result<ClientResponse, ActionError> {
         self.sampled_status(node).await
     }
 
-    async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+    async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, ActionError> {
         let [own, _] = self.observers.as_ref().ok_or("this environment cannot query nodes")?;
         own.ask(node, &ClientRequest::QuickStatus).await
     }
 
-    async fn reach(&self, node: NodeId) -> Result<(), String> {
+    async fn reach(&self, node: NodeId) -> Result<(), ActionError> {
         if let Some(operator) = &self.operator {
             return operator.serves(node).await;
         }
@@ -275,16 +276,16 @@ impl Primitives for Machine {
         self.operator.as_ref()?.leader().await
     }
 
-    fn decommission(&self, node: NodeId) -> Option<LocalBoxFuture<'_, Result<(), String>>> {
+    fn decommission(&self, node: NodeId) -> Option<LocalBoxFuture<'_, Result<(), ActionError>>> {
         let removal = self.operator.as_ref()?.decommission(node)?;
         self.nodes.record_removal(node);
         Some(removal)
     }
 
-    async fn read_clock(&self, node: NodeId) -> Result<Reading, String> {
+    async fn read_clock(&self, node: NodeId) -> Result<Reading, ActionError> {
         if self.operator.is_some() {
-            let pid = self.nodes.pid(node).ok_or_else(|| format!("{node} is not running"))?;
-            let offset_ns = process_clock::offset_ns(pid).map_err(|error| error.to_string())?;
+            let pid = self.nodes.pid(node).ok_or_else(|| ActionError(format!("{node} is not running")))?;
+            let offset_ns = process_clock::offset_ns(pid).map_err(|error| ActionError(error.to_string()))?;
             let now_ns = nanoseconds_now();
             return Ok(Reading::between(now_ns, now_ns.saturating_add_signed(offset_ns), now_ns));
         }
@@ -405,7 +406,7 @@ impl Primitives for Machine {
         self.run_blocking(evidence, resume).await
     }
 
-    async fn run_fault_command(&self, node: NodeId, name: &str, step: Step) -> Option<Result<String, String>> {
+    async fn run_fault_command(&self, node: NodeId, name: &str, step: Step) -> Option<Result<String, ActionError>> {
         self.run_subject_command(node, name, step).await
     }
 
@@ -468,7 +469,7 @@ impl Primitives for Machine {
         let blocked = lock(&self.tools).partitions.obstructed();
         self.in_emulator(evidence, move |links, evidence| links.set_mtu(evidence, bytes, &blocked))
             .await?
-            .map_err(HarnessError)
+            .map_err(|error| HarnessError(error.0))
     }
 
     async fn impair(
@@ -477,7 +478,7 @@ impl Primitives for Machine {
         pairs: &[Pair],
         conditions: LinkConditions,
         blocked: &BTreeSet<Pair>,
-    ) -> HarnessResult<Result<(), String>> {
+    ) -> HarnessResult<Result<(), ActionError>> {
         let pairs = pairs.to_vec();
         let blocked = blocked | &lock(&self.tools).partitions.obstructed();
         self.in_emulator(evidence, move |links, evidence| links.inject(evidence, &pairs, conditions, &blocked)).await
@@ -485,7 +486,9 @@ impl Primitives for Machine {
 
     async fn restore_links(&self, evidence: &mut Evidence, blocked: &BTreeSet<Pair>) -> HarnessResult<()> {
         let blocked = blocked | &lock(&self.tools).partitions.obstructed();
-        self.in_emulator(evidence, move |links, evidence| links.heal(evidence, &blocked)).await?.map_err(HarnessError)
+        self.in_emulator(evidence, move |links, evidence| links.heal(evidence, &blocked))
+            .await?
+            .map_err(|error| HarnessError(error.0))
     }
 
     async fn disrupt_connections(
@@ -493,13 +496,13 @@ impl Primitives for Machine {
         evidence: &mut Evidence,
         pairs: &[Pair],
         disruption: Disruption,
-    ) -> HarnessResult<Result<(), String>> {
+    ) -> HarnessResult<Result<(), ActionError>> {
         let pairs = pairs.to_vec();
         self.in_emulator(evidence, move |links, evidence| links.disrupt(evidence, &pairs, disruption)).await
     }
 
     async fn restore_connections(&self, evidence: &mut Evidence) -> HarnessResult<()> {
-        self.in_emulator(evidence, BadLinks::end_disruption).await?.map_err(HarnessError)
+        self.in_emulator(evidence, BadLinks::end_disruption).await?.map_err(|error| HarnessError(error.0))
     }
 
     async fn empty_disk(&self, evidence: &mut Evidence, node: NodeId) -> HarnessResult<bool> {

@@ -178,11 +178,6 @@ impl Network {
         self.address_of(Endpoint::Node(node))
     }
 
-    /// Returns the address that all clients share.
-    pub fn client_address(&self) -> Ipv4Addr {
-        addresses::CLIENTS
-    }
-
     /// Returns the harness's address, which every node can reach regardless of partitions.
     pub fn harness_address(&self) -> Ipv4Addr {
         addresses::HARNESS

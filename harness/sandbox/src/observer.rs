@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use hearsay_core::{ClientRequest, ClientResponse, NodeId, OverlayReport, StatusReport};
+use hearsay_faults::ActionError;
 use hearsay_node::client::ClientEndpoint;
 use tokio::sync::{Mutex, Semaphore};
 
@@ -60,7 +61,7 @@ impl Observer {
     ///
     /// # Errors
     /// Returns a message if the node gives no valid response.
-    pub async fn status(&self, node: NodeId) -> Result<StatusReport, String> {
+    pub async fn status(&self, node: NodeId) -> Result<StatusReport, ActionError> {
         status_of(node, self.ask(node, &ClientRequest::Status).await?)
     }
 
@@ -68,12 +69,12 @@ impl Observer {
     ///
     /// # Errors
     /// Returns a message if the node gives no valid response or has no overlay.
-    pub async fn overlay(&self, node: NodeId) -> Result<OverlayReport, String> {
+    pub async fn overlay(&self, node: NodeId) -> Result<OverlayReport, ActionError> {
         match self.ask(node, &ClientRequest::Overlay).await? {
             ClientResponse::Overlay(report) if report.node == node => Ok(report),
-            ClientResponse::Overlay(report) => Err(format!("{} responded instead", report.node)),
-            ClientResponse::Failed(error) => Err(error.message),
-            _ => Err("the response does not match the request".to_owned()),
+            ClientResponse::Overlay(report) => Err(ActionError(format!("{} responded instead", report.node))),
+            ClientResponse::Failed(error) => Err(ActionError(error.message)),
+            _ => Err("the response does not match the request".into()),
         }
     }
 
@@ -82,7 +83,7 @@ impl Observer {
     ///
     /// # Errors
     /// Returns a message if the node gives no valid response.
-    pub async fn clock(&self, node: NodeId) -> Result<Reading, String> {
+    pub async fn clock(&self, node: NodeId) -> Result<Reading, ActionError> {
         let now_ns = || {
             let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
             u64::try_from(since_epoch.as_nanos()).unwrap_or(u64::MAX)
@@ -103,7 +104,7 @@ impl Observer {
     ///
     /// # Errors
     /// Returns a message if the node does not respond.
-    pub async fn ask(&self, node: NodeId, request: &ClientRequest) -> Result<ClientResponse, String> {
+    pub async fn ask(&self, node: NodeId, request: &ClientRequest) -> Result<ClientResponse, ActionError> {
         let timeout = match request {
             ClientRequest::Repair => REPAIR_TIMEOUT,
             _ if request.is_coordinated() => DATA_TIMEOUT + self.timeout(),
@@ -122,7 +123,7 @@ impl Observer {
         node: NodeId,
         request: &ClientRequest,
         timeout: Duration,
-    ) -> Result<ClientResponse, String> {
+    ) -> Result<ClientResponse, ActionError> {
         let observed = self.nodes.get(&node).expect("only members are queried");
         // Hold the lock while connecting, so that concurrent requests share one connection.
         let pool = self.endpoint.pool();
@@ -133,7 +134,9 @@ impl Observer {
             Some(connection) => connection,
             None => {
                 let connected = self.endpoint.connect(node, address, self.timeout()).await;
-                connected.inspect(|connection| pool.insert(connection.clone())).map_err(|error| error.to_string())?
+                connected
+                    .inspect(|connection| pool.insert(connection.clone()))
+                    .map_err(|error| ActionError(error.to_string()))?
             }
         };
         drop(connecting);
@@ -146,14 +149,14 @@ impl Observer {
         if observed.has_failed.swap(response.is_err(), Ordering::Relaxed) && response.is_err() {
             pool.discard(&connection);
         }
-        response.map_err(|error| error.to_string())
+        response.map_err(|error| ActionError(error.to_string()))
     }
 }
 
-fn status_of(node: NodeId, response: ClientResponse) -> Result<StatusReport, String> {
+fn status_of(node: NodeId, response: ClientResponse) -> Result<StatusReport, ActionError> {
     match response {
         ClientResponse::Status(report) if report.node == node => Ok(report),
-        ClientResponse::Status(report) => Err(format!("{} responded instead", report.node)),
-        _ => Err("the response does not match the request".to_owned()),
+        ClientResponse::Status(report) => Err(ActionError(format!("{} responded instead", report.node))),
+        _ => Err("the response does not match the request".into()),
     }
 }

@@ -2,13 +2,14 @@
 
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
+use hearsay_faults::ActionError;
 use hearsay_faults::Step;
 
 /// Administrative operations on a third-party system, which has no status API that Hearsay
 /// understands. Errors are messages for the user.
 pub trait Operator: Send + Sync {
     /// Checks that a node serves requests over the clients' network path.
-    fn serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>>;
+    fn serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), ActionError>>;
 
     /// Returns the leader, or `None` if no node reports one.
     fn leader(&self) -> BoxFuture<'_, Option<NodeId>> {
@@ -17,7 +18,7 @@ pub trait Operator: Send + Sync {
 
     /// Returns a future that removes a running node from the cluster, or `None` if the system does
     /// not support that.
-    fn decommission(&self, _node: NodeId) -> Option<BoxFuture<'_, Result<(), String>>> {
+    fn decommission(&self, _node: NodeId) -> Option<BoxFuture<'_, Result<(), ActionError>>> {
         None
     }
 
@@ -28,16 +29,16 @@ pub trait Operator: Send + Sync {
         _node: NodeId,
         name: &str,
         _step: Step,
-    ) -> Option<BoxFuture<'_, Result<String, String>>> {
-        Some(Box::pin(std::future::ready(Err(format!("the subject has no fault `{name}`.")))))
+    ) -> Option<BoxFuture<'_, Result<String, ActionError>>> {
+        Some(Box::pin(std::future::ready(Err(ActionError(format!("the subject has no fault `{name}`."))))))
     }
 
     /// Makes all later starts of a stopped node use the system's second version.
     ///
     /// # Errors
     /// Returns an error if the system has no second version, or if its files cannot be written.
-    fn use_upgrade(&self, node: NodeId) -> Result<(), String> {
-        Err(format!("the subject has no upgrade for {node}"))
+    fn use_upgrade(&self, node: NodeId) -> Result<(), ActionError> {
+        Err(ActionError(format!("the subject has no upgrade for {node}")))
     }
 
     /// Makes the next start of an upgraded node convert its data again, because the data predates the upgrade.

@@ -10,6 +10,7 @@ use hearsay_engine::client::ClientSettings;
 use hearsay_engine::store::RunDirectory;
 use hearsay_engine::store::log_times::LogClock;
 use hearsay_engine::{CommandEnd, Copies, PreloadClient, Reply, Topic};
+use hearsay_faults::ActionError;
 use hearsay_faults::{HarnessError, HarnessResult, Primitives};
 use hearsay_plan::steps::Command;
 use hearsay_plan::{Plan, PlannedOperation};
@@ -44,7 +45,7 @@ impl<S: System> Testbed for ProcessTestbed<'_, S> {
         self.system.nodes().all().len()
     }
 
-    async fn set_up(&self) -> Result<(), String> {
+    async fn set_up(&self) -> Result<(), ActionError> {
         self.system.set_up().await
     }
 
@@ -95,7 +96,7 @@ impl<S: System> Testbed for ProcessTestbed<'_, S> {
         self.system.configure(node, parameters)
     }
 
-    async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String> {
+    async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, ActionError> {
         self.system.read_copies(node, keys).await
     }
 

@@ -58,7 +58,7 @@ async fn watch(plan: &Plan, environment: &dyn Environment, nodes: &Nodes) -> Opt
     let round = async |_| {
         let mut problem = None;
         for (node, is_stable) in nodes.restarted().into_iter().filter(|(node, _)| nodes.is_up(*node)) {
-            let state = if is_stable { primitives.reach(node).await } else { Err("it keeps exiting".to_owned()) };
+            let state = if is_stable { primitives.reach(node).await } else { Err("it keeps exiting".into()) };
             problem = problem.or(state.err().map(|why| format!("{node} had not recovered from its restart: {why}")));
         }
         (problem.is_none() || deadline.has_passed()).then_some(problem)

@@ -9,6 +9,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::client::{ClientSettings, Next, Schedule};
 use hearsay_engine::facts::Facts;
 use hearsay_engine::{CommandEnd, Copies, Reply, Topic};
+use hearsay_faults::ActionError;
 use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::steps::Command;
 use hearsay_plan::{Plan, PlannedOperation};
@@ -33,7 +34,7 @@ pub trait System {
 
     /// Forms a cluster out of the started nodes. The error is a message for the user. By default it
     /// returns immediately.
-    fn set_up(&self) -> impl Future<Output = Result<(), String>> {
+    fn set_up(&self) -> impl Future<Output = Result<(), ActionError>> {
         std::future::ready(Ok(()))
     }
 
@@ -99,8 +100,8 @@ pub trait System {
     }
 
     /// Reads some keys at one node of a third-party system, without the other nodes if its client can do that.
-    fn read_copies(&self, _node: NodeId, _keys: &[&str]) -> impl Future<Output = Result<Copies, String>> {
-        std::future::ready(Err("this system's client cannot read a node's local state".to_owned()))
+    fn read_copies(&self, _node: NodeId, _keys: &[&str]) -> impl Future<Output = Result<Copies, ActionError>> {
+        std::future::ready(Err("this system's client cannot read a node's local state".into()))
     }
 
     /// Returns the events of requests outside the workload that are evidence of a violation. They are

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use hearsay_core::NodeId;
 use hearsay_engine::client::ClientSettings;
 use hearsay_engine::{CommandEnd, Copies, PreloadClient, Reply, Topic};
+use hearsay_faults::ActionError;
 use hearsay_faults::{HarnessResult, Primitives};
 use hearsay_plan::steps::Command;
 use hearsay_plan::{Plan, PlannedOperation};
@@ -28,7 +29,7 @@ pub trait Testbed {
     fn node_count(&self) -> usize;
 
     /// Forms a cluster out of the started nodes.
-    async fn set_up(&self) -> Result<(), String>;
+    async fn set_up(&self) -> Result<(), ActionError>;
 
     /// Returns the maximum time to wait for all nodes to become ready.
     fn ready_within(&self) -> Duration;
@@ -63,7 +64,7 @@ pub trait Testbed {
     async fn inspect(&self, node: NodeId, topic: Topic, keys: &[&str], timeout: Duration) -> Reply;
 
     /// Reads some keys at one node, without the other nodes if the client can do that.
-    async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String>;
+    async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, ActionError>;
 
     /// Runs the command of a step, with the placeholders of `node`.
     async fn run_command(&self, command: &Command, node: NodeId) -> CommandEnd;

@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_core::ConfigError;
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, Planted};
+use hearsay_faults::ActionError;
 use hearsay_support::SortedMap;
 
 use crate::connection::{ConnectionId, Party, Side};
@@ -31,9 +33,9 @@ impl SimulatedCluster {
     ///
     /// # Errors
     /// Returns an error if the configuration is invalid.
-    pub fn from_config(config: &ClusterConfig, seed: u64, planted: Planted) -> Result<SimulatedCluster, String> {
+    pub fn from_config(config: &ClusterConfig, seed: u64, planted: Planted) -> Result<SimulatedCluster, ConfigError> {
         let world = World::new(config, seed, Settings::default(), Watch::default());
-        let mut world = world.map_err(|error| error.to_string())?.with(planted);
+        let mut world = world?.with(planted);
         for &node in &config.members {
             let started = world.start(node);
             assert!(started, "nothing runs in a new world");
@@ -78,10 +80,10 @@ impl SimulatedCluster {
         &mut self,
         requests: Vec<(NodeId, ClientRequest)>,
         timeout_ms: u64,
-    ) -> Vec<Result<ClientResponse, String>> {
+    ) -> Vec<Result<ClientResponse, ActionError>> {
         let nodes: BTreeSet<NodeId> = requests.iter().map(|(node, _)| *node).collect();
         let unreachable: SortedMap<NodeId, String> =
-            nodes.into_iter().filter_map(|node| Some((node, self.connect(node).err()?))).collect();
+            nodes.into_iter().filter_map(|node| Some((node, self.connect(node).err()?.0))).collect();
 
         let mut answers = Vec::with_capacity(requests.len());
         let mut in_flight: BTreeMap<u64, (usize, NodeId)> = BTreeMap::new();
@@ -91,7 +93,7 @@ impl SimulatedCluster {
             while in_flight.len() < IN_FLIGHT_MAX
                 && let Some((index, (node, request))) = waiting.next()
             {
-                answers.push(Err(format!("{node} did not answer within {timeout_ms} ms")));
+                answers.push(Err(ActionError(format!("{node} did not answer within {timeout_ms} ms"))));
                 match (unreachable.get(&node), self.connections.get(&node)) {
                     (None, Some(&connection)) => {
                         self.calls += 1;
@@ -100,7 +102,7 @@ impl SimulatedCluster {
                     }
                     (reason, _) => {
                         let reason = reason.map_or("the connection was lost", String::as_str);
-                        answers[index] = Err(format!("not sent to {node}: {reason}"));
+                        answers[index] = Err(ActionError(format!("not sent to {node}: {reason}")));
                     }
                 }
             }
@@ -109,7 +111,7 @@ impl SimulatedCluster {
                 return answers;
             }
             if self.world.now() >= deadline || self.world.died().is_some() {
-                let rest = waiting.map(|(_, (node, _))| Err(format!("not sent to {node}: timed out")));
+                let rest = waiting.map(|(_, (node, _))| Err(ActionError(format!("not sent to {node}: timed out"))));
                 answers.extend(rest);
                 return answers;
             }
@@ -125,7 +127,7 @@ impl SimulatedCluster {
                     ClientEvent::Lost { slot, reason, .. } => in_flight.retain(|_, (index, node)| {
                         let lost = u32::from(node.0) == slot;
                         if lost {
-                            answers[*index] = Err(format!("unknown: connection lost: {reason}"));
+                            answers[*index] = Err(ActionError(format!("unknown: connection lost: {reason}")));
                         }
                         !lost
                     }),
@@ -140,7 +142,7 @@ impl SimulatedCluster {
         self.world.died().map(|(node, message)| format!("{node} exited unexpectedly: {message}"))
     }
 
-    fn connect(&mut self, node: NodeId) -> Result<(), String> {
+    fn connect(&mut self, node: NodeId) -> Result<(), ActionError> {
         if self.connections.contains_key(&node) {
             return Ok(());
         }
@@ -154,14 +156,14 @@ impl SimulatedCluster {
                         return Ok(());
                     }
                     ClientEvent::Lost { connection: lost, reason, .. } if lost == connection => {
-                        return Err(reason.to_owned());
+                        return Err(ActionError(reason.to_owned()));
                     }
                     event => self.forget_lost(&event),
                 }
             }
         }
         self.world.close(connection, Side::Dialler, false);
-        Err("no answer to the handshake".to_owned())
+        Err("no answer to the handshake".into())
     }
 
     fn hang_up(&mut self, node: NodeId) {

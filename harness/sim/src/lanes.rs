@@ -9,6 +9,7 @@
 use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, MembershipKind};
 use hearsay_core::ring::{Ring, Token, TokenSet};
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Value};
+use hearsay_faults::ActionError;
 use hearsay_support::OrderBy;
 
 use crate::observe::run_hash::Watch;
@@ -109,16 +110,16 @@ pub fn dissemination(nodes: u16) -> DisseminationConfig {
     }
 }
 
-fn advance(world: &mut World, nanoseconds: u64) -> Result<(), String> {
+fn advance(world: &mut World, nanoseconds: u64) -> Result<(), ActionError> {
     let until = world.now() + nanoseconds;
     while world.queue.next_time().is_some_and(|next| next < until) {
         if !matches!(world.step(), Step::World) {
-            return Err("received a client event, but this scenario has no clients".to_owned());
+            return Err("received a client event, but this scenario has no clients".into());
         }
     }
     world.queue.wait_until(until);
     match world.died() {
-        Some((node, message)) => Err(format!("{node} died: {message}")),
+        Some((node, message)) => Err(ActionError(format!("{node} died: {message}"))),
         None => Ok(()),
     }
 }
@@ -129,22 +130,22 @@ fn put(world: &mut World, key: Key, bytes: usize) {
     let _ = world.ask(FIRST, put);
 }
 
-fn keys(world: &mut World, node: NodeId) -> Result<u64, String> {
+fn keys(world: &mut World, node: NodeId) -> Result<u64, ActionError> {
     match world.ask(node, ClientRequest::Status)? {
         ClientResponse::Status(status) => Ok(status.keys),
-        other => Err(format!("{node} answered a status request with {other:?}")),
+        other => Err(ActionError(format!("{node} answered a status request with {other:?}"))),
     }
 }
 
 fn wait_for(
     world: &mut World,
     condition: &str,
-    done: impl Fn(&mut World) -> Result<bool, String>,
-) -> Result<(), String> {
+    done: impl Fn(&mut World) -> Result<bool, ActionError>,
+) -> Result<(), ActionError> {
     let deadline = world.now() + TIMEOUT;
     while !done(world)? {
         if world.now() > deadline {
-            return Err(format!("timed out after {} s while waiting until {condition}", TIMEOUT / SECOND));
+            return Err(ActionError(format!("timed out after {} s while waiting until {condition}", TIMEOUT / SECOND)));
         }
         advance(world, 50 * MILLISECOND)?;
     }
@@ -156,7 +157,7 @@ fn wait_for(
 ///
 /// # Errors
 /// Returns an error if a step does not finish within a minute of virtual time, or if a node fails.
-pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies, String> {
+pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies, ActionError> {
     let members: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
     let dissemination = Some(dissemination(nodes));
     // With one token per node, two given nodes share a range large enough to find keys in.
@@ -167,7 +168,8 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
     let mut settings = Settings::default();
     settings.link.bandwidth = BANDWIDTH;
     settings.link.loss_per_million = 0;
-    let mut world = World::new(&config, seed, settings, Watch::default()).map_err(|error| error.to_string())?;
+    let mut world =
+        World::new(&config, seed, settings, Watch::default()).map_err(|error| ActionError(error.to_string()))?;
 
     // Only the first node's ring neighbors run during the initial writes. Simulating thousands of
     // idle nodes would cost more than the rest of the experiment.
@@ -204,11 +206,11 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
     while !to_write.as_slice().is_empty() || !waiting_ids.is_empty() || !waiting_keys.is_empty() {
         let now = world.now();
         if now > begun.0 + TIMEOUT {
-            return Err(format!(
+            return Err(ActionError(format!(
                 "{} broadcasts and {} writes were never delivered",
                 waiting_ids.len(),
                 waiting_keys.len()
-            ));
+            )));
         }
 
         if now >= next
@@ -216,7 +218,7 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
         {
             match world.ask(FIRST, ClientRequest::Publish { payload: Value(vec![b'm'; 100]) })? {
                 ClientResponse::Published { id } => waiting_ids.push((id, now)),
-                other => return Err(format!("a broadcast was answered with {other:?}")),
+                other => return Err(ActionError(format!("a broadcast was answered with {other:?}"))),
             }
             put(&mut world, key.clone(), 100);
             waiting_keys.push((key, now));

@@ -87,7 +87,7 @@ async fn start_and_probe(
 
     let startup = async {
         cluster.operator.start_in_order(within).await.map_err(|error| trouble(error.key, error.message))?;
-        cluster.run_setup(within).await.map_err(|message| trouble("setup", message))
+        cluster.run_setup(within).await.map_err(|message| trouble("setup", message.0))
     };
     let mut result = tokio::select! {
         result = startup => result,
@@ -140,7 +140,7 @@ async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, with
             let (key, reason) = match cluster.operator.is_ready(node).await {
                 Err(reason) => ("ready", reason),
                 Ok(()) => match cluster.operator.reads(node).await {
-                    Err(ref error) if let Some(reason) = ReplyError::Unsupported.decode(error) => {
+                    Err(ref error) if let Some(reason) = ReplyError::Unsupported.decode(&error.0) => {
                         let message = format!("the client lacks the reads of the workload: {reason}");
                         return Err(Trouble { key: "client", message, log: String::new() });
                     }

@@ -11,6 +11,7 @@ use hearsay_engine::client::ClientSettings;
 use hearsay_engine::load::keys_of;
 use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::{Copies, PreloadClient, Reply, Topic};
+use hearsay_faults::ActionError;
 use hearsay_plan::{Plan, PlannedOperation};
 use hearsay_sandbox::Network;
 use hearsay_sandbox::recorder::Line;
@@ -69,7 +70,7 @@ impl ClientSide {
     }
 
     /// Checks that a node responds to a client's read. The error describes the failure.
-    pub async fn reads(&self, node: NodeId) -> Result<(), String> {
+    pub async fn reads(&self, node: NodeId) -> Result<(), ActionError> {
         if self.prober.can_read(node) { self.prober.reads(node).await } else { Ok(()) }
     }
 
@@ -122,7 +123,7 @@ impl ClientSide {
     }
 
     /// Reads some keys at one node, without the other nodes if the client can do that.
-    pub async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String> {
+    pub async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, ActionError> {
         match self.has_local_reads {
             true => self.step_inspector.read_replica(&self.prober, node, keys).await,
             false => self.step_inspector.read_through(&self.prober, node, keys).await,

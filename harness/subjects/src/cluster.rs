@@ -17,6 +17,7 @@ use hearsay_engine::facts::Facts;
 use hearsay_engine::non_members::all_nodes;
 use hearsay_engine::store::RunDirectory;
 use hearsay_engine::{Reply, RunOutcome, Topic};
+use hearsay_faults::ActionError;
 use hearsay_faults::{HarnessError, HarnessResult};
 use hearsay_plan::subject::StopSignal;
 use hearsay_plan::{Plan, PlannedOperation, Subject};
@@ -227,14 +228,16 @@ fn write_scripts(directory: &Path) -> io::Result<()> {
 
 impl Cluster {
     /// Runs the subject's `setup` commands. The error is a message for the user.
-    pub(crate) async fn run_setup(&self, listen_within: Duration) -> Result<(), String> {
+    pub(crate) async fn run_setup(&self, listen_within: Duration) -> Result<(), ActionError> {
         if self.operator.places.subject.setup.is_empty() {
             return Ok(());
         }
-        self.operator.set_up(listen_within).await.map_err(|error| error.to_string())?;
+        self.operator.set_up(listen_within).await.map_err(|error| ActionError(error.to_string()))?;
         // In production, the setup has reached the disk long before the first power cut. Some systems
         // rely on that, and never sync their identity or their layout.
-        self.nodes.sync_disks().map_err(|error| format!("could not sync the disks after the setup: {error}"))
+        self.nodes
+            .sync_disks()
+            .map_err(|error| ActionError(format!("could not sync the disks after the setup: {error}")))
     }
 
     /// Probes deletes without harming the run. The probe has its own process, because a shared program
@@ -329,8 +332,8 @@ impl System for Cluster {
         Machine::new(firewall, self.nodes.clone()).with_operator(self.operator.clone())
     }
 
-    async fn set_up(&self) -> Result<(), String> {
-        self.operator.start_in_order(READY_TIMEOUT).await.map_err(|error| error.message)?;
+    async fn set_up(&self) -> Result<(), ActionError> {
+        self.operator.start_in_order(READY_TIMEOUT).await.map_err(|error| ActionError(error.message))?;
         self.run_setup(READY_TIMEOUT).await
     }
 
@@ -395,7 +398,7 @@ impl System for Cluster {
         configured.map_err(|error| HarnessError(self.operator.redact(&format!("{error:#}"))))
     }
 
-    async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String> {
+    async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, ActionError> {
         let _request = self.network.harness_request();
         self.clients.read_copies(node, keys).await
     }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_engine::{Copies, Item, NO_VALUE, Reply, Topic};
+use hearsay_faults::ActionError;
 use hearsay_support::SortedMap;
 use hearsay_workloads::Level;
 use serde_json::Value;
@@ -15,10 +16,15 @@ use crate::request::Request;
 
 impl Inspector {
     /// Reads the replica of a node with `read-local`.
-    pub(crate) async fn read_replica(&self, prober: &Prober, node: NodeId, keys: &[&str]) -> Result<Copies, String> {
+    pub(crate) async fn read_replica(
+        &self,
+        prober: &Prober,
+        node: NodeId,
+        keys: &[&str],
+    ) -> Result<Copies, ActionError> {
         let items = match self.inspect(prober, node, Topic::Replicas, keys, timeout(prober)).await {
             Reply::Items(items) => items,
-            Reply::Silent(reason) | Reply::Invalid(reason) => return Err(reason),
+            Reply::Silent(reason) | Reply::Invalid(reason) => return Err(ActionError(reason)),
         };
         let mut values: SortedMap<String, Vec<u64>> = keys.iter().map(|key| ((*key).to_owned(), Vec::new())).collect();
         for item in items {
@@ -32,7 +38,12 @@ impl Inspector {
     }
 
     /// Reads keys through a node at the level `one`, or at the selected level of a subject that has no such level.
-    pub(crate) async fn read_through(&self, prober: &Prober, node: NodeId, keys: &[&str]) -> Result<Copies, String> {
+    pub(crate) async fn read_through(
+        &self,
+        prober: &Prober,
+        node: NodeId,
+        keys: &[&str],
+    ) -> Result<Copies, ActionError> {
         let mut session = self.take_session(prober, node);
         let within = timeout(prober);
         let mut copies = Ok(Copies::new());
@@ -43,8 +54,8 @@ impl Inspector {
                 if prober.places.subject.levels.has_read_level("one") { request.at_step_level("one") } else { request };
             match tokio::time::timeout(within, session.ask(node, &request)).await {
                 Ok(Answer::Ok(value)) => drop(read.insert((*key).to_owned(), describe(value))),
-                Ok(Answer::Fail(reason) | Answer::Unknown(reason)) => copies = Err(reason),
-                Err(_) => return Err(format!("no response within {} ms", within.as_millis())),
+                Ok(Answer::Fail(reason) | Answer::Unknown(reason)) => copies = Err(ActionError(reason)),
+                Err(_) => return Err(ActionError(format!("no response within {} ms", within.as_millis()))),
             }
         }
         self.return_session(node, session);

@@ -9,6 +9,7 @@ use std::process::ExitStatus;
 
 use hearsay_core::NodeId;
 use hearsay_engine::escape_controls;
+use hearsay_faults::ActionError;
 use hearsay_faults::Step;
 use hearsay_plan::subject::{CustomFault, IN_IMAGE, RunOn};
 
@@ -31,14 +32,18 @@ impl SubjectOperator {
         fault: &CustomFault,
         step: Step,
         arguments: &[String],
-    ) -> Result<String, String> {
+    ) -> Result<String, ActionError> {
         let key = if step == Step::Inject { "inject" } else { "heal" };
         let log = format!("faults-{node}.log");
         let cannot_run = |error: io::Error| self.redact(&format!("`{key}` could not be run: {error}."));
-        let output =
-            Output::append_to(&self.log.with_file_name(&log), &format!("{name}: {key}")).map_err(cannot_run)?;
-        let status =
-            self.execute(node, fault, arguments, None, (&output, None), |_, _| {}).await.map_err(cannot_run)?;
+        let output = Output::append_to(&self.log.with_file_name(&log), &format!("{name}: {key}"))
+            .map_err(cannot_run)
+            .map_err(ActionError)?;
+        let status = self
+            .execute(node, fault, arguments, None, (&output, None), |_, _| {})
+            .await
+            .map_err(cannot_run)
+            .map_err(ActionError)?;
         let text = self.redact(&output.text().unwrap_or_default());
         let failure = match status {
             Some(status) if status.success() => {
@@ -47,7 +52,7 @@ impl SubjectOperator {
             Some(status) => format!("failed ({status})"),
             None => format!("was killed after its timeout of {} s", fault.timeout.as_secs_f64()),
         };
-        Err(format!("`{key}` {failure}{}; see logs/{log}.", quote(&text, FAILURE_CHARACTERS_MAX)))
+        Err(ActionError(format!("`{key}` {failure}{}; see logs/{log}.", quote(&text, FAILURE_CHARACTERS_MAX))))
     }
 
     /// Runs a command and returns its status, or `None` if it was killed after the fault's timeout. `prepare` can

@@ -13,6 +13,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_engine::CANNOT_CONNECT;
+use hearsay_faults::ActionError;
 use hearsay_faults::Step;
 use hearsay_plan::subject::{IN_IMAGE, LeaderQuery, Ready};
 use hearsay_sandbox::{Nodes, Operator};
@@ -56,7 +57,7 @@ pub(crate) struct SubjectOperator {
 }
 
 impl Operator for SubjectOperator {
-    fn serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
+    fn serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), ActionError>> {
         let check = async move {
             self.is_ready(node).await?;
             self.reads(node).await
@@ -79,7 +80,7 @@ impl Operator for SubjectOperator {
         found.map(|leader| leader.inspect(|_| self.has_found_leader.store(true, Ordering::Relaxed))).boxed()
     }
 
-    fn decommission(&self, node: NodeId) -> Option<BoxFuture<'_, Result<(), String>>> {
+    fn decommission(&self, node: NodeId) -> Option<BoxFuture<'_, Result<(), ActionError>>> {
         let commands = &self.places.subject_of(node).leave;
         let all = async move {
             let mut removal = Ok(());
@@ -96,16 +97,24 @@ impl Operator for SubjectOperator {
         (!commands.is_empty()).then(|| all.boxed())
     }
 
-    fn run_fault_command(&self, node: NodeId, name: &str, step: Step) -> Option<BoxFuture<'_, Result<String, String>>> {
+    fn run_fault_command(
+        &self,
+        node: NodeId,
+        name: &str,
+        step: Step,
+    ) -> Option<BoxFuture<'_, Result<String, ActionError>>> {
         let Some((name, fault)) = self.places.subject_of(node).faults.get_key_value(name) else {
-            return Some(std::future::ready(Err(format!("the subject has no fault `{name}` for this node."))).boxed());
+            return Some(
+                std::future::ready(Err(ActionError(format!("the subject has no fault `{name}` for this node."))))
+                    .boxed(),
+            );
         };
         let arguments = if step == Step::Inject { &fault.inject } else { fault.heal.as_ref()? };
         Some(self.run_custom(node, name, fault, step, arguments).boxed())
     }
 
-    fn use_upgrade(&self, node: NodeId) -> Result<(), String> {
-        self.switch_to_upgrade(node)
+    fn use_upgrade(&self, node: NodeId) -> Result<(), ActionError> {
+        self.switch_to_upgrade(node).map_err(ActionError)
     }
 
     fn follow_addresses(&self) -> anyhow::Result<()> {
@@ -123,13 +132,13 @@ impl Operator for SubjectOperator {
 
 impl SubjectOperator {
     /// Runs the checks in `health_check` and `ready`. The error describes the first one that failed.
-    pub(crate) async fn is_ready(&self, node: NodeId) -> Result<(), String> {
-        self.is_healthy(node).await?;
+    pub(crate) async fn is_ready(&self, node: NodeId) -> Result<(), ActionError> {
+        self.is_healthy(node).await.map_err(ActionError)?;
         self.passes(node, &self.places.subject_of(node).ready).await
     }
 
     /// Runs some checks for a node. The error describes the first one that failed.
-    pub(crate) async fn passes(&self, node: NodeId, ready: &Ready) -> Result<(), String> {
+    pub(crate) async fn passes(&self, node: NodeId, ready: &Ready) -> Result<(), ActionError> {
         let place = self.places.of(node);
         let _request = self.endpoints.network.harness_request();
         if let Some(address) = &ready.tcp {
@@ -146,7 +155,7 @@ impl SubjectOperator {
 
     /// Checks that a node responds to a client's read, if its role serves clients and the workload
     /// has reads. The error describes the failure.
-    pub(crate) async fn reads(&self, node: NodeId) -> Result<(), String> {
+    pub(crate) async fn reads(&self, node: NodeId) -> Result<(), ActionError> {
         if !self.prober.can_read(node) {
             return Ok(());
         }
@@ -175,26 +184,29 @@ impl SubjectOperator {
         }
     }
 
-    async fn get(&self, node: NodeId, url: &str, expected_status: Option<u16>) -> Result<(), String> {
+    async fn get(&self, node: NodeId, url: &str, expected_status: Option<u16>) -> Result<(), ActionError> {
         let rest = url.trim_start_matches("http://");
         let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
-        let mut http = Http::new(self.connect(node, host).await?, host.to_owned()).await?;
-        let (status, body) = http.ask(&format!("/{path}"), None).await?;
+        let mut http = Http::new(self.connect(node, host).await?, host.to_owned()).await.map_err(ActionError)?;
+        let (status, body) = http.ask(&format!("/{path}"), None).await.map_err(ActionError)?;
         if expected_status.map_or(status.is_success(), |expected_status| status == expected_status) {
             return Ok(());
         }
         let excerpt: String = String::from_utf8_lossy(&body).chars().take(100).collect();
-        Err(format!("{url} returned {status}: {}", excerpt.trim()).trim_end_matches([':', ' ']).to_owned())
+        Err(ActionError(format!("{url} returned {status}: {}", excerpt.trim()).trim_end_matches([':', ' ']).to_owned()))
     }
 
-    async fn connect(&self, node: NodeId, address: &str) -> Result<tokio::net::TcpStream, String> {
+    async fn connect(&self, node: NodeId, address: &str) -> Result<tokio::net::TcpStream, ActionError> {
         // Only a URL may omit the port.
         let port = address.rsplit_once(':').map_or(Ok(80), |(_, port)| port.parse());
-        let port = port.map_err(|_| format!("`{address}` has no port"))?;
+        let port = port.map_err(|_| ActionError(format!("`{address}` has no port")))?;
 
         // Any other host, such as `localhost`, stands for the node that is being checked.
         let node = leader::named_member(&self.places.members.all, address).unwrap_or(node);
-        self.endpoints.connect(node, port).await.map_err(|error| format!("{CANNOT_CONNECT}{address}: {error}"))
+        self.endpoints
+            .connect(node, port)
+            .await
+            .map_err(|error| ActionError(format!("{CANNOT_CONNECT}{address}: {error}")))
     }
 
     /// Removes the client's password from a text.
@@ -234,18 +246,21 @@ impl SubjectOperator {
         arguments: &[String],
         within: Duration,
         stdout: Stdio,
-    ) -> Result<(), String> {
+    ) -> Result<(), ActionError> {
         let program = arguments.iter().find(|word| *word != IN_IMAGE).unwrap_or(&arguments[0]);
         let failed = |error: std::io::Error| format!("cannot run `{program}`: {error}");
-        let log = hearsay_sandbox::logs::writer(&self.log).map_err(failed)?;
-        let mut command = self.clients_command(node, arguments).map_err(failed)?;
+        let log = hearsay_sandbox::logs::writer(&self.log).map_err(failed).map_err(ActionError)?;
+        let mut command = self.clients_command(node, arguments).map_err(failed).map_err(ActionError)?;
         command.stdin(Stdio::null()).stdout(stdout).stderr(log).process_group(0);
         let _request = self.endpoints.network.harness_request();
-        let mut process = Group::of(self.endpoints.spawn(command).map_err(failed)?);
-        match process.wait(within).await.map_err(failed)? {
+        let mut process = Group::of(self.endpoints.spawn(command).map_err(failed).map_err(ActionError)?);
+        match process.wait(within).await.map_err(failed).map_err(ActionError)? {
             Some(status) if status.success() => Ok(()),
-            Some(status) => Err(format!("`{program}` failed with {status}; see logs/clients.log")),
-            None => Err(format!("`{program}` did not finish within {} s; see logs/clients.log", within.as_secs())),
+            Some(status) => Err(ActionError(format!("`{program}` failed with {status}; see logs/clients.log"))),
+            None => Err(ActionError(format!(
+                "`{program}` did not finish within {} s; see logs/clients.log",
+                within.as_secs()
+            ))),
         }
     }
 }

@@ -9,15 +9,20 @@ use crate::installed::is_installed;
 use crate::node_command::main_arguments;
 use crate::versions::has_upgrade;
 
+/// The reason why this machine cannot run a subject. The message contains no password.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct PrepareError(String);
+
 /// Makes everything available that a plan needs beyond what [`missing`](crate::missing) checks. Call
 /// it before entering the sandbox, which has no network. `announce` receives progress messages.
 ///
 /// # Errors
 /// Returns a message with a suggested fix if an image cannot be fetched or a program is missing.
-pub fn prepare(plan: &Plan, announce: impl Fn(&str)) -> Result<(), String> {
+pub fn prepare(plan: &Plan, announce: impl Fn(&str)) -> Result<(), PrepareError> {
     let Some(subject) = &plan.subject else { return Ok(()) };
-    let subject = subject.filled_in().map_err(|error| error.to_string())?;
-    crate::programs::check_installed(plan, &subject)?;
+    let subject = subject.filled_in().map_err(|error| PrepareError(error.to_string()))?;
+    crate::programs::check_installed(plan, &subject).map_err(PrepareError)?;
     let password = subject.password().ok().flatten();
     let redact = |text: &str| password.as_ref().map_or_else(|| text.to_owned(), |password| password.redact(text));
     let faults: SortedSet<&str> = plan.faults.iter().filter_map(|planned| planned.fault.custom_name()).collect();
@@ -30,14 +35,14 @@ pub fn prepare(plan: &Plan, announce: impl Fn(&str)) -> Result<(), String> {
         for mut version in [original.into_owned()].into_iter().chain(upgraded) {
             if let Some(reference) = version.image.as_ref().filter(|reference| !images.contains_key(*reference)) {
                 let fetched = image::fetch_for(&subject, reference, |message| announce(&redact(message)));
-                images.insert(reference.clone(), fetched.map_err(|error| redact(&error.to_string()))?);
+                images.insert(reference.clone(), fetched.map_err(|error| PrepareError(redact(&error.to_string())))?);
             }
 
             let image =
                 version.image.clone().map(|reference| images[&reference].clone().configured(&mut version, role));
-            let image = image.transpose().map_err(|message| redact(&message))?;
+            let image = image.transpose().map_err(|error| PrepareError(redact(&error.to_string())))?;
             check_programs(&version, role, version.image.as_deref().zip(image.as_ref()), &faults)
-                .map_err(|message| redact(&message))?;
+                .map_err(|message| PrepareError(redact(&message)))?;
         }
     }
     Ok(())

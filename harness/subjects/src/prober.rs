@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_engine::{ReplyError, is_unsupported};
+use hearsay_faults::ActionError;
 use hearsay_plan::Plan;
 use hearsay_workloads::WorkloadSpec;
 use serde_json::Value;
@@ -50,16 +51,21 @@ impl Prober {
     }
 
     /// Checks that a node responds to a client's read. The error describes the failure.
-    pub(crate) async fn reads(&self, node: NodeId) -> Result<(), String> {
+    pub(crate) async fn reads(&self, node: NodeId) -> Result<(), ActionError> {
         let startup_time = self.places.subject.client.program().map_or(Duration::ZERO, |_| START_WITHIN);
         let mut session = self.probe_session();
         let read = Request::probe(&self.workload, PROBED_KEY, None);
-        match within(startup_time + ANSWER_WITHIN, session.ask(node, &read)).await.unwrap_or_else(Answer::Unknown) {
+        match within(startup_time + ANSWER_WITHIN, session.ask(node, &read))
+            .await
+            .unwrap_or_else(|error| Answer::Unknown(error.0))
+        {
             Answer::Ok(_) => Ok(()),
             // The node serves reads, and the session has kept the reply as evidence.
             answer if corruption(&answer).is_some() => Ok(()),
-            Answer::Fail(reason) if is_unsupported(&reason) => Err(ReplyError::Unsupported.encode(reason)),
-            Answer::Fail(reason) | Answer::Unknown(reason) => Err(format!("a test read did not succeed: {reason}")),
+            Answer::Fail(reason) if is_unsupported(&reason) => Err(ActionError(ReplyError::Unsupported.encode(reason))),
+            Answer::Fail(reason) | Answer::Unknown(reason) => {
+                Err(ActionError(format!("a test read did not succeed: {reason}")))
+            }
         }
     }
 
@@ -78,6 +84,8 @@ impl Prober {
     }
 }
 
-pub(crate) async fn within<T>(time: Duration, answer: impl Future<Output = T>) -> Result<T, String> {
-    tokio::time::timeout(time, answer).await.map_err(|_| format!("no response within {} s", time.as_secs()))
+pub(crate) async fn within<T>(time: Duration, answer: impl Future<Output = T>) -> Result<T, ActionError> {
+    tokio::time::timeout(time, answer)
+        .await
+        .map_err(|_| ActionError(format!("no response within {} s", time.as_secs())))
 }

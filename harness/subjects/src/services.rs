@@ -118,7 +118,7 @@ impl SubjectOperator {
     /// Returns the reason why a started node is not yet ready or completed. The error is a failed job.
     async fn obstacle(&self, node: NodeId) -> Result<Option<String>, StartError> {
         if !self.places.subject.is_job(node) {
-            return Ok(self.is_ready(node).await.err());
+            return Ok(self.is_ready(node).await.err().map(|error| error.0));
         }
         if self.nodes.is_up(node) {
             return Ok(Some("it has not exited with status 0".to_owned()));

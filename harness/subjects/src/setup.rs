@@ -7,6 +7,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
+use hearsay_faults::ActionError;
 use hearsay_plan::subject::Ready;
 use hearsay_sandbox::process::log_tail;
 
@@ -58,7 +59,7 @@ impl SubjectOperator {
                         number,
                         within,
                         attempts,
-                        reason,
+                        reason: reason.0,
                         output: output.unwrap_or_default(),
                     });
                 }
@@ -75,7 +76,7 @@ impl SubjectOperator {
         for &(node, _) in self.places.members.initial() {
             let subject = self.places.subject_of(node);
             let checks = subject.listening.clone().unwrap_or_else(|| port_of(&subject.ready));
-            while let Err(reason) = self.passes(node, &checks).await {
+            while let Err(ActionError(reason)) = self.passes(node, &checks).await {
                 if Instant::now() >= deadline {
                     return Err(SetupError::NotListening { node, within, reason });
                 }

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use hearsay_faults::ActionError;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -13,11 +14,11 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// The start time and the result of the latest check.
 #[derive(Default)]
-pub(crate) struct SharedCheck(Mutex<Option<(Instant, Result<(), String>)>>);
+pub(crate) struct SharedCheck(Mutex<Option<(Instant, Result<(), ActionError>)>>);
 
 impl SharedCheck {
     /// Returns the result of a check that began after this call.
-    pub(crate) async fn run(&self, check: impl Future<Output = Result<(), String>>) -> Result<(), String> {
+    pub(crate) async fn run(&self, check: impl Future<Output = Result<(), ActionError>>) -> Result<(), ActionError> {
         let called = Instant::now();
         let Ok(mut latest) = tokio::time::timeout(WAIT_MAX, self.0.lock()).await else { return check.await };
         match &*latest {
@@ -40,9 +41,9 @@ mod tests {
         let check = async || {
             count.set(count.get() + 1);
             tokio::time::sleep_until(Instant::now() + Duration::from_millis(100)).await;
-            Err(count.get().to_string())
+            Err(ActionError(count.get().to_string()))
         };
         let results = futures::future::join_all((0..4).map(|_| shared.run(check()))).await;
-        assert_eq!(results, ["1", "2", "2", "2"].map(|number| Err(number.to_owned())));
+        assert_eq!(results, ["1", "2", "2", "2"].map(|number| Err(number.into())));
     }
 }

@@ -176,15 +176,18 @@ enum Cursor {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Context(pub Vec<u8>);
 
+/// A text that is not a context.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected an even number of hexadecimal digits, as printed by `get`")]
+pub struct InvalidContext;
+
 impl std::str::FromStr for Context {
-    type Err = String;
-    fn from_str(text: &str) -> Result<Context, String> {
+    type Err = InvalidContext;
+    fn from_str(text: &str) -> Result<Context, InvalidContext> {
         let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
         let bytes: Option<Vec<u8>> =
             text.as_bytes().chunks(2).map(|pair| if pair.len() == 2 { byte(pair) } else { None }).collect();
-        bytes
-            .map(Context)
-            .ok_or_else(|| "expected an even number of hexadecimal digits, as printed by `get`".to_owned())
+        bytes.map(Context).ok_or(InvalidContext)
     }
 }
 

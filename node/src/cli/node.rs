@@ -36,17 +36,20 @@ pub struct NodeArgs {
     pub plant: Option<String>,
 }
 
+/// A name that no planted bug has.
+#[cfg(feature = "planted-bugs")]
+#[derive(Debug, thiserror::Error)]
+#[error("unknown planted bug; the valid names are {}", .0.join(", "))]
+pub struct UnknownBug(Vec<&'static str>);
+
 /// Validates the name of a planted bug and returns it.
 ///
 /// # Errors
 /// Returns a message that lists the valid names if `name` is not one of them.
 #[cfg(feature = "planted-bugs")]
-pub fn bug_name(name: &str) -> Result<String, String> {
+pub fn bug_name(name: &str) -> Result<String, UnknownBug> {
     let names = Vec::from_iter(hearsay_core::Bug::every().map(|bug| bug.name()));
-    let is_known = names.contains(&name);
-    is_known
-        .then(|| name.to_owned())
-        .ok_or_else(|| format!("unknown planted bug; the valid names are {}", names.join(", ")))
+    if names.contains(&name) { Ok(name.to_owned()) } else { Err(UnknownBug(names)) }
 }
 
 impl NodeArgs {

@@ -6,6 +6,8 @@ use std::path::Path;
 use hearsay_core::WallTime;
 use serde::{Deserialize, Serialize};
 
+use crate::config::YamlError;
+
 /// A correction that a node adds to the machine's wall clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -33,7 +35,7 @@ impl Correction {
     ///
     /// # Errors
     /// Returns the parser's message, with line and column, if the text is invalid.
-    pub fn parse(text: &str) -> Result<Correction, String> {
+    pub fn parse(text: &str) -> Result<Correction, YamlError> {
         crate::config::parse_yaml(text)
     }
 

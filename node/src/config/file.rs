@@ -56,7 +56,7 @@ impl NodeConfig {
     pub fn parse(text: &str, path: &Path) -> Result<NodeConfig, NodeConfigError> {
         let unfit = |reason| NodeConfigError::Unfit(path.to_owned(), reason);
         let mut config: NodeConfig =
-            parse_yaml(text).map_err(|message| NodeConfigError::Yaml(path.to_owned(), message))?;
+            parse_yaml(text).map_err(|error| NodeConfigError::Yaml(path.to_owned(), error.to_string()))?;
         if let Some(count) = config.near_neighbors.take() {
             if config.settings.near_neighbors > 0 {
                 return Err(unfit(
@@ -127,8 +127,8 @@ impl NodeConfig {
     ///
     /// # Errors
     /// Returns an error if a path is not valid UTF-8.
-    pub fn to_yaml(&self) -> Result<String, String> {
-        serde_yaml::to_string(self).map_err(|error| error.to_string())
+    pub fn to_yaml(&self) -> Result<String, serde_yaml::ser::Error> {
+        serde_yaml::to_string(self)
     }
 
     fn check(&mut self) -> Result<(), String> {

@@ -85,12 +85,17 @@ impl<'de> Deserialize<'de> for Member {
     }
 }
 
+/// A text that is not the name of a node.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("invalid node name {0:?}; use n1 to n65535")]
+pub struct InvalidNodeName(String);
+
 impl std::str::FromStr for Member {
-    type Err = String;
-    fn from_str(text: &str) -> Result<Member, String> {
+    type Err = InvalidNodeName;
+    fn from_str(text: &str) -> Result<Member, InvalidNodeName> {
         match text.strip_prefix('n').unwrap_or(text).parse::<u16>() {
             Ok(id) if id > 0 => Ok(Member(NodeId(id))),
-            _ => Err(format!("invalid node name {text:?}; use n1 to n65535")),
+            _ => Err(InvalidNodeName(text.to_owned())),
         }
     }
 }
@@ -107,21 +112,26 @@ pub struct CertificatePaths {
     pub key: PathBuf,
 }
 
+/// A text that is not valid YAML, or has the wrong keys or values. The message gives the position.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct YamlError(String);
+
 /// Parses a file, and refuses the tags that the parser would drop. The error is a message without the prefix `error: `,
 /// which the command line adds.
-fn parse_yaml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, String> {
+fn parse_yaml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, YamlError> {
     use serde_yaml::granit_parser::Parser;
     for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
         if let Some(tag) = event.tag()
             && !tag.is_yaml_core_schema()
         {
             let line = span.tag_start().unwrap_or(span.start).line();
-            return Err(format!(
+            return Err(YamlError(format!(
                 "line {line}: YAML takes a leading `!` for a tag\nhelp: put the entire value in quotes"
-            ));
+            )));
         }
     }
-    serde_yaml::from_str(text).map_err(|error| error.to_string().trim_start_matches("error: ").to_owned())
+    serde_yaml::from_str(text).map_err(|error| YamlError(error.to_string().trim_start_matches("error: ").to_owned()))
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use std::future::pending;
 
 use async_trait::async_trait;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
+use hearsay_faults::ActionError;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{
     Backups, ClockSkew, DiskMode, Event, Evidence, HarnessError, HarnessResult, KillTime, Pair, PausedProcess,
@@ -107,11 +108,11 @@ impl Primitives for Machine {
         false
     }
 
-    async fn ask(&self, _node: NodeId, _request: ClientRequest) -> Result<ClientResponse, String> {
-        Err("a subject reports no status".to_owned())
+    async fn ask(&self, _node: NodeId, _request: ClientRequest) -> Result<ClientResponse, ActionError> {
+        Err(ActionError("a subject reports no status".to_owned()))
     }
 
-    async fn reach(&self, node: NodeId) -> Result<(), String> {
+    async fn reach(&self, node: NodeId) -> Result<(), ActionError> {
         if !self.behavior.connect_time.is_zero() {
             let _connection = self.connection.lock().await;
             tokio::time::sleep(self.behavior.connect_time).await;
@@ -123,18 +124,20 @@ impl Primitives for Machine {
         self.store.lock().leader()
     }
 
-    async fn run_fault_command(&self, node: NodeId, name: &str, step: Step) -> Option<Result<String, String>> {
+    async fn run_fault_command(&self, node: NodeId, name: &str, step: Step) -> Option<Result<String, ActionError>> {
         if step != Step::Inject {
             return None;
         }
         tokio::time::sleep(COMMAND_TIME).await;
         let result = self.store.lock().maintain(node, name);
         Some(
-            result.map(|()| "`inject` succeeded.".to_owned()).map_err(|failure| format!("`inject` failed: {failure}.")),
+            result
+                .map(|()| "`inject` succeeded.".to_owned())
+                .map_err(|failure| ActionError(format!("`inject` failed: {failure}."))),
         )
     }
 
-    async fn read_clock(&self, node: NodeId) -> Result<Reading, String> {
+    async fn read_clock(&self, node: NodeId) -> Result<Reading, ActionError> {
         Ok(Reading { ahead_ns: self.clock_offsets.borrow().get(&node).copied().unwrap_or(0), uncertainty_ns: 0 })
     }
 
@@ -203,7 +206,7 @@ impl Primitives for Machine {
         pairs: &[Pair],
         conditions: LinkConditions,
         _blocked: &BTreeSet<Pair>,
-    ) -> HarnessResult<Result<(), String>> {
+    ) -> HarnessResult<Result<(), ActionError>> {
         if conditions.duplicate_per_million > 0 || conditions.bandwidth_bytes_per_s > 0 || conditions.stall_ms > 0 {
             return unsupported("links that duplicate packets, limit their rate or stall");
         }

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use hearsay_core::NodeId;
 use hearsay_engine::client::ClientSettings;
 use hearsay_engine::{CommandEnd, Copies, PreloadClient, Reply, Topic};
+use hearsay_faults::ActionError;
 use hearsay_faults::{HarnessError, HarnessResult, Primitives};
 use hearsay_plan::steps::Command;
 use hearsay_plan::{Plan, PlannedOperation};
@@ -30,7 +31,7 @@ impl Testbed for Machine {
         self.store.lock().ids().count()
     }
 
-    async fn set_up(&self) -> Result<(), String> {
+    async fn set_up(&self) -> Result<(), ActionError> {
         Ok(())
     }
 
@@ -78,7 +79,7 @@ impl Testbed for Machine {
         self.clients.inspect(node, topic, keys, timeout).await
     }
 
-    async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, String> {
+    async fn read_copies(&self, node: NodeId, keys: &[&str]) -> Result<Copies, ActionError> {
         self.clients.read_copies(node, keys).await
     }
 

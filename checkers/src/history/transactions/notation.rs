@@ -11,6 +11,7 @@
 use hearsay_support::OrderBy;
 
 use super::{MicroOp, TransactionHistory, TransactionHistoryBuilder, Value};
+use crate::dsl::NotationError;
 use crate::history::event::{OpIndex, Outcome, ProcessId};
 
 const MILLISECOND: u64 = 1_000_000;
@@ -28,7 +29,7 @@ pub(crate) fn is_transaction_line(line: &str) -> bool {
 ///
 /// # Errors
 /// Returns a message with the number of the first invalid line and what was expected.
-pub fn transactions(text: &str) -> Result<TransactionHistory, String> {
+pub fn transactions(text: &str) -> Result<TransactionHistory, NotationError> {
     let mut builder = TransactionHistoryBuilder::default();
     // The zero-based line number, start time, end time and text of each transaction.
     let mut lines: Vec<(usize, u64, Option<u64>, &str)> = Vec::new();
@@ -37,7 +38,7 @@ pub fn transactions(text: &str) -> Result<TransactionHistory, String> {
         if code == "untimed" {
             builder.untimed();
         } else if !code.is_empty() {
-            let (from, to) = times(code).map_err(|problem| format!("line {}: {problem}", at + 1))?;
+            let (from, to) = times(code).map_err(|problem| NotationError::Line { line: at + 1, problem })?;
             lines.push((at, from, to, code));
         }
     }
@@ -50,9 +51,9 @@ pub fn transactions(text: &str) -> Result<TransactionHistory, String> {
     events.order_by(Ord::cmp);
     for (at, from, to, code) in lines {
         let index = events.binary_search(&(from, at * 2)).expect("the event was added above") as u64;
-        line(&mut builder, index, from, to, code).map_err(|problem| format!("line {}: {problem}", at + 1))?;
+        line(&mut builder, index, from, to, code).map_err(|problem| NotationError::Line { line: at + 1, problem })?;
     }
-    builder.finish().map_err(|error| error.to_string())
+    Ok(builder.finish()?)
 }
 
 fn is_times(token: &str) -> bool {

@@ -196,14 +196,8 @@ pub fn find_focus(
     })
 }
 
-/// Finds the operation that corresponds to `of` in another run of the same plan. It is the nearest
-/// in time with the same client, function, key and written value. `slots` is the number of clients.
-pub fn counterpart<'a>(of: &Operation, history: &'a History, slots: u64) -> Option<&'a Operation> {
-    counterpart_by(of, history, |operation| operation.process.0 % slots)
-}
-
-/// Like [`counterpart`], with a function that identifies the client of an operation.
-pub(super) fn counterpart_by<'a>(
+/// Finds the operation of `history` that corresponds to `of`. `client` identifies the client of an operation.
+pub(super) fn counterpart<'a>(
     of: &Operation,
     history: &'a History,
     client: impl Fn(&Operation) -> u64,

@@ -24,7 +24,7 @@ mod text;
 pub use chart::{Chart, Life, Row, Shape, Tone};
 pub use compare::{Difference, both_files, record_events, run_both, words_at};
 pub use event_file::{EventFile, EventsError, EventsHeader, write_events};
-pub use focus::{Around, Focus, FocusError, counterpart, find_focus};
+pub use focus::{Around, Focus, FocusError, find_focus};
 pub use replay::{ReplayError, chart_of, draw};
 pub use rows::tell;
 pub use svg::render_svg;

@@ -10,7 +10,7 @@ use hearsay_engine::{RunReport, about};
 use hearsay_plan::Plan;
 use hearsay_sim::{Settings, Simulated, Trace, Watch, simulate, simulate_with};
 
-use super::focus::{counterpart_by, find_focus};
+use super::focus::{counterpart, find_focus};
 use super::{Around, Chart, render_svg, tell};
 
 /// Writes the SVG diagram of the first violation of a stored run.
@@ -176,7 +176,7 @@ fn counterpart_of<'a>(
     // The simulated client may have used another session.
     let client =
         |operation: &Operation| load.client_of(operation.process).map_or(operation.process.0 % load.slots(), u64::from);
-    match counterpart_by(original, &case.history, client) {
+    match counterpart(original, &case.history, client) {
         Some(operation) => Ok(Some(Counterpart { of: original.index.to_string(), operation })),
         None => Err(input_error(format!("{} of the {name} run did not occur in the simulation", original.index))),
     }

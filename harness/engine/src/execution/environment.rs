@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use futures::future::{Either, FutureExt, LocalBoxFuture, select};
 use hearsay_checkers::{Case, FinalState, ReportedVersions};
 use hearsay_core::NodeId;
+use hearsay_faults::ActionError;
 use hearsay_faults::{HarnessError, HarnessResult, Primitives};
 use hearsay_plan::Plan;
 use hearsay_plan::steps::Command;
@@ -31,7 +32,7 @@ pub trait Cluster {
     fn primitives(&self) -> &dyn Primitives;
 
     /// Forms a cluster out of the started nodes. The error is a message for the user.
-    async fn set_up(&self) -> Result<(), String> {
+    async fn set_up(&self) -> Result<(), ActionError> {
         Ok(())
     }
 
@@ -137,8 +138,8 @@ pub trait Inspection {
     }
 
     /// Reads some keys at one node of a subject, without the other nodes if its client can do that.
-    async fn read_copies(&self, _node: NodeId, _keys: &[&str]) -> Result<Copies, String> {
-        Err("this environment cannot poll nodes".to_owned())
+    async fn read_copies(&self, _node: NodeId, _keys: &[&str]) -> Result<Copies, ActionError> {
+        Err("this environment cannot poll nodes".into())
     }
 
     /// Returns the latest line of a node's log that matches the pattern of a step, with its time in nanoseconds.

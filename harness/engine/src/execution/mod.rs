@@ -164,8 +164,8 @@ async fn execute<'a>(
 /// Waits until all nodes are ready to serve, and returns the time that this took.
 async fn start(Context { environment, probe, .. }: Context<'_>) -> Result<Duration, Stop> {
     let began = environment.now();
-    environment.set_up().await.map_err(Stop::SetUp)?;
-    probe.wait_until_healthy(environment.ready_within()).await.map_err(Stop::NotReady)?;
+    environment.set_up().await.map_err(|error| Stop::SetUp(error.0))?;
+    probe.wait_until_healthy(environment.ready_within()).await.map_err(|error| Stop::NotReady(error.0))?;
     let startup = Duration::from_nanos(environment.now().saturating_sub(began));
     environment.prepare_clients().await;
     Ok(startup)
@@ -312,8 +312,8 @@ impl<'a> Execution<'a> {
         };
         let Some(proof) = unless_ended(self.environment, recovery).await else { return Ok(end) };
         if let Err(missing) = proof {
-            self.environment.facts().recovery.get_or_insert_default().unmet = Some(missing.clone());
-            return Ok(ScheduleEnd::NotRecovered(missing));
+            self.environment.facts().recovery.get_or_insert_default().unmet = Some(missing.clone().0);
+            return Ok(ScheduleEnd::NotRecovered(missing.0));
         }
         self.environment.cluster_recovered();
         if let Some(pace) = self.environment.pace()

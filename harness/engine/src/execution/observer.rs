@@ -376,7 +376,7 @@ async fn view_of_own_node(plan: &Plan, primitives: &dyn Primitives, node: NodeId
         Some(_) => primitives.ask(node, ClientRequest::Members { after: None, limit: u16::MAX.into() }).await,
         None => primitives.brief_status(node).await,
     };
-    let alive: Vec<NodeId> = match response? {
+    let alive: Vec<NodeId> = match response.map_err(|error| error.to_string())? {
         ClientResponse::Status(status) => status.peers.iter().filter(|peer| peer.alive).map(|peer| peer.peer).collect(),
         ClientResponse::Members { members, more: false } => {
             let alive = members.iter().filter(|known| known.down.is_none() && known.member.state != MemberState::Left);

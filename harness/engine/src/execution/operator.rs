@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use hearsay_core::NodeId;
+use hearsay_faults::ActionError;
 use hearsay_faults::Step;
 
 use super::pending_work::{Unfinished, await_rest};
@@ -35,7 +36,9 @@ pub(super) async fn repair(context: Context<'_>, nodes: &[NodeId], limit: u64) -
         let deadline = Deadline::after(context.environment, limit);
         let round = async |_| match context.environment.primitives().run_fault_command(node, &name, Step::Inject).await
         {
-            Some(Err(description)) => deadline.has_passed().then_some(Err(RepairError { node, description })),
+            Some(Err(ActionError(description))) => {
+                deadline.has_passed().then_some(Err(RepairError { node, description }))
+            }
             _ => Some(Ok(())),
         };
         deadline.poll(Pauses::Every(RETRY_DELAY), round).await?;

@@ -7,6 +7,7 @@ use std::io::BufRead;
 use std::path::Path;
 
 use hearsay_core::{NodeId, OverlayReport, StatusReport};
+use hearsay_faults::ActionError;
 use hearsay_support::SortedMap;
 use serde::{Deserialize, Serialize};
 
@@ -37,7 +38,7 @@ struct SampledStatus<'a> {
 
 impl<'a> Sample<'a> {
     /// Creates a sample from a node's status at `time`, in nanoseconds since the start of the run.
-    pub fn of(time: u64, node: NodeId, status: &'a Result<StatusReport, String>) -> Sample<'a> {
+    pub fn of(time: u64, node: NodeId, status: &'a Result<StatusReport, ActionError>) -> Sample<'a> {
         let sampled_status = status.as_ref().ok().map(|status| SampledStatus {
             incarnation: status.incarnation,
             ready: status.ready,
@@ -46,7 +47,7 @@ impl<'a> Sample<'a> {
             counters: &status.counters,
             overlay: status.overlay.as_deref(),
         });
-        let error = status.as_ref().err().map(String::as_str);
+        let error = status.as_ref().err().map(|error| error.0.as_str());
         Sample { time, node: node.to_string(), error, sampled_status }
     }
 }

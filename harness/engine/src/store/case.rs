@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::{fs, io};
 
+use hearsay_checkers::import::ImportError;
 use hearsay_checkers::import::{Format, ImportOptions, read_recording};
 use hearsay_checkers::record::Recording;
 use hearsay_checkers::{Case, FaultWindow, FinalState, History, Phase, read_jsonl};
@@ -39,7 +40,7 @@ pub fn load_case(path: &Path) -> Result<Case, StoreError> {
     let final_state: Option<FinalState> = load_json(&run.final_state())?;
     let recorded = || {
         let file = open_lines(&run.history()).map_err(failed("can't read", &run.history()))?;
-        recording_of(file).map_err(|reason| StoreError::History { path: run.history(), reason })
+        recording_of(file).map_err(|error| StoreError::History { path: run.history(), reason: error.to_string() })
     };
     let (history, recording) = match history {
         Ok(history) if needs_recording(&history) => (history, Some(recorded()?)),
@@ -64,9 +65,9 @@ pub fn needs_recording(history: &History) -> bool {
 ///
 /// # Errors
 /// Returns a message with the line and column if the file is not a history.
-pub fn recording_of(file: impl io::Read) -> Result<Recording, String> {
+pub fn recording_of(file: impl io::Read) -> Result<Recording, ImportError> {
     let options = ImportOptions { format: Some(Format::Json), keyed: Some(false) };
-    read_recording(file, &options).map_err(|error| error.to_string())
+    read_recording(file, &options)
 }
 
 fn load_history(path: &Path) -> Result<History, StoreError> {

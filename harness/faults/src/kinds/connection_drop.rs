@@ -57,7 +57,8 @@ impl Kind for ConnectionDrop {
 
     async fn make(&self, context: &FaultContext<'_>, evidence: &mut Evidence) -> HarnessResult<()> {
         let disruption = Disruption { drops: true, resets: false, percent: 0, affects_first: false };
-        evidence.left_out = context.primitives.disrupt_connections(evidence, &self.pairs, disruption).await?.err();
+        evidence.left_out =
+            context.primitives.disrupt_connections(evidence, &self.pairs, disruption).await?.err().map(|error| error.0);
         Ok(())
     }
 

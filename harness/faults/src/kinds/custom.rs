@@ -14,6 +14,7 @@ use super::super::kind::{
 };
 use super::super::nodes::node_names;
 use super::super::{Evidence, FaultName, HarnessResult, Primitives, Size};
+use crate::ActionError;
 use crate::reading::{Fields, KeyDoc, KeySpec, Reader, Shape};
 use crate::{key, key_docs};
 
@@ -55,7 +56,7 @@ impl Custom {
         evidence.took_us = primitives.now().saturating_sub(began) / 1_000;
         // Reports may shorten the evidence, so failures come first.
         results.sort_by_key(|(_, result)| result.is_ok());
-        for (node, Ok(message) | Err(message)) in &results {
+        for (node, Ok(message) | Err(ActionError(message))) in &results {
             evidence.say(format!("{node}: {message}"));
         }
         results.iter().all(|(_, result)| result.is_ok())

@@ -146,7 +146,7 @@ impl Kind for Links {
         let blocked = &context.others.blocked;
         if let Err(reason) = context.primitives.impair(evidence, &self.impaired, self.conditions, blocked).await? {
             // `left_out` holds the reason why the fault was skipped.
-            evidence.left_out = Some(reason);
+            evidence.left_out = Some(reason.0);
         }
         Ok(())
     }

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::super::kind::{FaultContext, Kind, LENGTH, QUIET, SIZES, TARGET, draw_nodes, read_sizes_or, size_code};
 use super::super::nodes::node_names;
 use super::super::{Evidence, HarnessResult, Primitives, Size};
+use crate::ActionError;
 use crate::reading::{DURATION_MAX_MS, Fields, KeyDoc, KeySpec, Reader, Shape, show_ms};
 use crate::{key, key_docs};
 
@@ -54,20 +55,20 @@ const PARAMETERS: &[KeySpec] = &[
 
 impl Upgrade {
     /// Waits until a node serves requests. The error completes a sentence about the node.
-    async fn wait_until_serving(&self, primitives: &dyn Primitives, node: NodeId) -> Result<(), String> {
+    async fn wait_until_serving(&self, primitives: &dyn Primitives, node: NodeId) -> Result<(), ActionError> {
         let deadline = primitives.now().saturating_add(self.recover_within_ms.saturating_mul(NS_PER_MS));
         loop {
             if !primitives.runs(node) {
-                return Err("was not running".to_owned());
+                return Err("was not running".into());
             }
             match primitives.reach(node).await {
                 Ok(()) => return Ok(()),
-                Err(_) if primitives.is_ending() => return Err("had not recovered when the run ended".to_owned()),
+                Err(_) if primitives.is_ending() => return Err("had not recovered when the run ended".into()),
                 Err(reason) if primitives.now() >= deadline => {
-                    return Err(format!(
+                    return Err(ActionError(format!(
                         "did not serve requests within {} ({reason})",
                         show_ms(self.recover_within_ms)
-                    ));
+                    )));
                 }
                 Err(_) => primitives.sleep(POLL_INTERVAL).await,
             }
@@ -89,11 +90,11 @@ impl Upgrade {
         primitives: &dyn Primitives,
         evidence: &mut Evidence,
         restarted: &mut u64,
-    ) -> HarnessResult<Result<(), String>> {
+    ) -> HarnessResult<Result<(), ActionError>> {
         // An earlier fault may have been healed only a moment ago.
         for &node in &self.nodes {
             if let Err(problem) = self.wait_until_serving(primitives, node).await {
-                return Ok(Err(format!("The upgrade did not begin, because {node} {problem}.")));
+                return Ok(Err(ActionError(format!("The upgrade did not begin, because {node} {problem}."))));
             }
         }
 
@@ -102,7 +103,7 @@ impl Upgrade {
                 self.wait_for_gap(primitives).await;
             }
             if primitives.is_ending() || !primitives.runs(node) {
-                return Ok(Err(format!("The run ended before {node} could be upgraded.")));
+                return Ok(Err(ActionError(format!("The run ended before {node} could be upgraded."))));
             }
 
             let stopped = primitives.now();
@@ -114,7 +115,9 @@ impl Upgrade {
             *restarted += 1;
 
             if let Err(problem) = self.wait_until_serving(primitives, node).await {
-                return Ok(Err(format!("The upgrade stopped, because {node} {problem} with the new version.")));
+                return Ok(Err(ActionError(format!(
+                    "The upgrade stopped, because {node} {problem} with the new version."
+                ))));
             }
             evidence.number(format!("{node}_down_us"), primitives.now().saturating_sub(stopped) / 1_000);
         }
@@ -133,7 +136,7 @@ impl Kind for Upgrade {
     /// The number of nodes, the gap and the recovery timeout.
     type Variant = (Size, u64, u64);
     /// Whether a node was restarted, and the reason if the upgrade is incomplete.
-    type State = (bool, Result<(), String>);
+    type State = (bool, Result<(), ActionError>);
 
     fn read(fields: &Fields<'_>, nodes: Option<u16>, reader: &mut Reader) -> Option<Vec<(Size, u64, u64)>> {
         let gap_ms = fields.number("gap", reader);
@@ -178,7 +181,7 @@ impl Kind for Upgrade {
         let (took_effect, result) = state;
         evidence.bit = Some(took_effect);
         evidence.healed = Some(result.is_ok());
-        evidence.sentences.extend(result.err());
+        evidence.sentences.extend(result.err().map(|error| error.0));
         Ok(())
     }
 

@@ -298,11 +298,6 @@ impl LinkConditions {
         };
         self.latency_ms * MILLISECOND_NS + self.jitter_ms * MILLISECOND_NS / share
     }
-
-    /// Returns the maximum delay in nanoseconds, excluding transmission time.
-    pub fn longest_ns(&self) -> u64 {
-        (self.latency_ms + self.jitter_ms) * MILLISECOND_NS
-    }
 }
 
 #[cfg(test)]

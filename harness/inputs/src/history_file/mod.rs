@@ -38,6 +38,17 @@ use text::{Storage, Writer};
 /// The number of leading bytes used to detect a file's format.
 const BEGINNING_BYTES: u64 = 128 << 10;
 
+/// The reason why a history cannot be opened. The first field names the file.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// The operating system refused to open the file.
+    #[error("cannot read {0}: {1}")]
+    Io(String, io::Error),
+    /// The file does not contain a history, for the reason in the second field.
+    #[error("{0}: {1}")]
+    Content(String, String),
+}
+
 /// A history that was opened.
 #[derive(Debug)]
 pub struct HistoryFile {
@@ -59,11 +70,11 @@ impl HistoryFile {
     ///
     /// # Errors
     /// Returns a message that names the file if it cannot be read or is clearly not a history.
-    pub fn open(path: &Path, memory_max: u64) -> Result<HistoryFile, String> {
+    pub fn open(path: &Path, memory_max: u64) -> Result<HistoryFile, OpenError> {
         let display_name =
             || if is_standard_input(path) { "standard input".to_owned() } else { path.display().to_string() };
-        let (file, from) = open_path(path).map_err(|error| format!("cannot read {}: {error}", display_name()))?;
-        HistoryFile::of(file, from, memory_max).map_err(|problem| format!("{}: {problem}", display_name()))
+        let (file, from) = open_path(path).map_err(|error| OpenError::Io(display_name(), error))?;
+        HistoryFile::of(file, from, memory_max).map_err(|problem| OpenError::Content(display_name(), problem))
     }
 
     /// Opens the text that starts at offset `from`. An uncompressed regular file is read in place. Any

@@ -24,7 +24,7 @@ fn read(opened: &HistoryFile) -> String {
 }
 
 fn open(content: &[u8], memory_max: u64) -> Result<HistoryFile, String> {
-    HistoryFile::open(write(content).path(), memory_max)
+    HistoryFile::open(write(content).path(), memory_max).map_err(|error| error.to_string())
 }
 
 fn gzip(text: &[u8]) -> Vec<u8> {
@@ -135,8 +135,13 @@ fn other_files_are_refused_with_a_fix() {
     for good in [&b"{:type :ok}\n"[..], b"#{1}", b"; a comment\n0\t:invoke\t:read\tnil\n", "caf\u{e9}".as_bytes()] {
         assert!(open(good, 1 << 20).is_ok());
     }
-    assert!(HistoryFile::open("/no/such/file".as_ref(), 0).unwrap_err().starts_with("cannot read /no/such/file: "));
-    assert!(HistoryFile::open("/".as_ref(), 0).unwrap_err().contains("this is a directory"));
+    assert!(
+        HistoryFile::open("/no/such/file".as_ref(), 0)
+            .unwrap_err()
+            .to_string()
+            .starts_with("cannot read /no/such/file: ")
+    );
+    assert!(HistoryFile::open("/".as_ref(), 0).unwrap_err().to_string().contains("this is a directory"));
 }
 
 /// A compression ratio of about 1000 is implausible for a history.

@@ -67,6 +67,23 @@ impl Default for ProgramLimits {
     }
 }
 
+/// The reason why a model program cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum ProgramError {
+    /// The command has a quote that is never closed.
+    #[error("the model program command `{0}` has an unclosed quote\nhelp: add the closing quote")]
+    UnclosedQuote(String),
+    /// The command has no words.
+    #[error("the model program command is empty\nhelp: give a command, such as 'python3 stack.py'")]
+    Empty,
+    /// The program of this name cannot be started.
+    #[error("cannot start the model program `{0}`: {1}\nhelp: give a command that exists, such as 'python3 stack.py'")]
+    Start(String, std::io::Error),
+    /// The model of a custom workload fails on the workload's own operations.
+    #[error("{0}\nhelp: fix the program or `workload.custom.model`; the program runs in the campaign's directory")]
+    Unusable(String),
+}
+
 /// Checks a case's recording against a model program. The command is split with shell quoting
 /// rules, but no shell is started. A program that misbehaves after it starts makes the verdict
 /// `unknown`.
@@ -78,20 +95,14 @@ pub fn judge_by_program(
     case: &Case,
     options: &CheckOptions,
     limits: ProgramLimits,
-) -> Result<Verdict, String> {
-    let argv = shlex::split(command).ok_or_else(|| {
-        format!("the model program command `{command}` has an unclosed quote\nhelp: add the closing quote")
-    })?;
+) -> Result<Verdict, ProgramError> {
+    let argv = shlex::split(command).ok_or_else(|| ProgramError::UnclosedQuote(command.to_owned()))?;
     let Some((program, arguments)) = argv.split_first() else {
-        return Err("the model program command is empty\nhelp: give a command, such as 'python3 stack.py'".to_owned());
+        return Err(ProgramError::Empty);
     };
-    let check = |case: &Case| -> Result<Verdict, String> {
-        let child_process = ModelProcess::start(program, arguments, None).map_err(|error| {
-            format!(
-                "cannot start the model program `{program}`: {error}\n\
-             help: give a command that exists, such as 'python3 stack.py'"
-            )
-        })?;
+    let check = |case: &Case| -> Result<Verdict, ProgramError> {
+        let child_process = ModelProcess::start(program, arguments, None)
+            .map_err(|error| ProgramError::Start(program.clone(), error))?;
         Ok(check_with_process(command, child_process, case, options, limits))
     };
     shared_verdict(case, check(case)?, &check)

@@ -7,6 +7,7 @@ use hearsay_engine::store::{RunDirectory, open_lines, recording_of};
 use hearsay_workloads::{CustomSpec, WorkloadSpec};
 use serde_json::json;
 
+use super::ProgramError;
 use super::answers::ProgramModel;
 use super::process::ModelProcess;
 use super::{ProgramLimits, check_with_process, unknown};
@@ -28,7 +29,7 @@ fn start(custom: &CustomSpec) -> Result<(String, ModelProcess), String> {
 ///
 /// # Errors
 /// Returns the first failure, with a `help:` line.
-pub fn verify_model(workload: &WorkloadSpec) -> Result<(), String> {
+pub fn verify_model(workload: &WorkloadSpec) -> Result<(), ProgramError> {
     let WorkloadSpec::Custom(custom) = workload else { return Ok(()) };
     let mut history = String::new();
     let is_used = |operation: &&hearsay_workloads::CustomOperation| operation.weight > 0 || operation.read_only;
@@ -42,17 +43,16 @@ pub fn verify_model(workload: &WorkloadSpec) -> Result<(), String> {
         history.push_str(&format!("{event}\n"));
     }
     let verify = || {
-        let case = Case { recording: Some(recording_of(history.as_bytes())?), ..Case::default() };
+        let case = Case {
+            recording: Some(recording_of(history.as_bytes()).map_err(|error| error.to_string())?),
+            ..Case::default()
+        };
         let (command, process) = start(custom)?;
         let timeout = Duration::from_millis(ProgramLimits::default().answer_ms_max);
         let model = ProgramModel::new(&command, process, &case, Budget::default(), timeout);
         model.and_then(|model| model.try_each_call()).map_err(|error| format!("the model does not work. {error}"))
     };
-    verify().map_err(|error| {
-        format!(
-            "{error}\nhelp: fix the program or `workload.custom.model`; the program runs in the campaign's directory"
-        )
-    })
+    verify().map_err(ProgramError::Unusable)
 }
 
 /// Checks the history of a run against the model program of its workload. Returns `None` if the
@@ -61,7 +61,8 @@ pub fn check_run(workload: &WorkloadSpec, directory: &RunDirectory, options: &Ch
     let WorkloadSpec::Custom(custom) = workload else { return None };
     let check = || -> Result<Verdict, String> {
         let history = open_lines(&directory.history()).map_err(|error| format!("cannot read the history: {error}"))?;
-        let case = Case { recording: Some(recording_of(history)?), ..Case::default() };
+        let case =
+            Case { recording: Some(recording_of(history).map_err(|error| error.to_string())?), ..Case::default() };
         let (command, process) = start(custom)?;
         Ok(check_with_process(&command, process, &case, options, ProgramLimits::default()))
     };

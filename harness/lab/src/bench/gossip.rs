@@ -59,7 +59,7 @@ const PAYLOAD_BYTES: usize = 64;
 
 /// The broadcast measurements of a real cluster.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Gossiped {
+pub(crate) struct Gossiped {
     /// The number of nodes.
     pub nodes: u16,
     /// The seconds from the first process start until the overlay was connected and every node had
@@ -107,7 +107,7 @@ pub struct Gossiped {
 
 /// The parts of the gossip benchmark to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Scope {
+pub(crate) enum Scope {
     /// Measure broadcasts and idle nodes.
     Broadcasts,
     /// Also partition the cluster into halves and heal it.
@@ -142,7 +142,7 @@ pub(crate) fn configuration(protocol_name: &str) -> Result<DisseminationConfig> 
 ///
 /// # Errors
 /// Returns an error if the child fails or its output is invalid.
-pub fn gossiped(nodes: u16, protocol_name: &str, scope: Scope) -> Result<Gossiped, String> {
+pub(crate) fn gossiped(nodes: u16, protocol_name: &str, scope: Scope) -> Result<Gossiped, String> {
     let mut command = std::process::Command::new("/proc/self/exe");
     let scope = scope.to_possible_value().expect("no scope is hidden");
     command.args(["bench-inside", "gossip", &nodes.to_string(), "--rounds", "1", "--protocol", protocol_name]);

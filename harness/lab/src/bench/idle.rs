@@ -91,7 +91,7 @@ fn total_traffic(cluster: &mut SimulatedCluster, members: &[NodeId]) -> Result<S
     let mut sent = Sent::default();
     let asked = members.iter().map(|node| (*node, ClientRequest::Status)).collect();
     for answer in cluster.requests(asked, 60_000) {
-        match answer? {
+        match answer.map_err(|error| error.to_string())? {
             ClientResponse::Status(status) => sent.add(&status.counters),
             other => return Err(format!("unexpected response to a status request: {other:?}")),
         }
@@ -106,7 +106,7 @@ fn simulated(nodes: u16, membership: MembershipKind) -> Result<Sent, String> {
         dissemination: Some(DisseminationConfig { membership, ..DisseminationConfig::default() }),
         ..ClusterConfig::default()
     };
-    let mut cluster = SimulatedCluster::from_config(&config, 1, Planted::NONE)?;
+    let mut cluster = SimulatedCluster::from_config(&config, 1, Planted::NONE).map_err(|error| error.to_string())?;
     cluster.pass(SETTLE_MS);
     let before = total_traffic(&mut cluster, &config.members)?;
     cluster.pass(MEASURED_MS);

@@ -125,7 +125,7 @@ impl LocalCluster {
             settings: self.settings.clone(),
             log: self.log.to_owned(),
         };
-        std::fs::write(config_path(&self.directory, node), config.to_yaml().map_err(anyhow::Error::msg)?)?;
+        std::fs::write(config_path(&self.directory, node), config.to_yaml()?)?;
         self.processes.insert(usize::from(node.0) - 1, spawn(&self.directory, node)?);
         Ok(())
     }

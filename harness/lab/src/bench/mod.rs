@@ -38,7 +38,7 @@ use tokio::runtime::Runtime;
 use self::throughput::Costs;
 
 pub(crate) use gossip::configuration;
-pub use gossip::{Gossiped, Scope, gossiped};
+pub(crate) use gossip::{Gossiped, Scope, gossiped};
 pub use idle::Sent;
 pub use local_cluster::{EchoServerArgs, serve_echo};
 pub use simulator::{BenchSimulatedArgs, measure_size};

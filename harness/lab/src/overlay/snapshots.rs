@@ -33,11 +33,16 @@ pub struct Drawn {
     pub summary: String,
 }
 
+/// The reason why a path holds no snapshots of an overlay. The message names the file and the fix.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct SnapshotError(String);
+
 /// Reads the rounds from a run's `metrics.jsonl`.
 ///
 /// # Errors
 /// Returns an error if the file cannot be read or contains no overlay data.
-pub fn stored(path: &Path) -> Result<Vec<Round>, String> {
+pub fn stored(path: &Path) -> Result<Vec<Round>, SnapshotError> {
     #[derive(Deserialize)]
     struct Line {
         time: u64,
@@ -46,22 +51,23 @@ pub fn stored(path: &Path) -> Result<Vec<Round>, String> {
 
     let file = if path.is_dir() { path.join("metrics.jsonl") } else { path.to_owned() };
     let open = open_lines(&file).map_err(|error| {
-        format!("could not read {}: {error}\nhelp: pass the directory of a stored run", file.display())
+        SnapshotError(format!("could not read {}: {error}\nhelp: pass the directory of a stored run", file.display()))
     })?;
 
     let mut rounds: SortedMap<u64, Round> = SortedMap::new();
     let mut lines = (1u64..).zip(open.split(b'\n')).peekable();
     while let Some((number, line)) = lines.next() {
-        let line = line.map_err(|error| format!("{}:{number}: could not read the line: {error}", file.display()))?;
+        let line = line
+            .map_err(|error| SnapshotError(format!("{}:{number}: could not read the line: {error}", file.display())))?;
         let Line { time, overlay } = match serde_json::from_slice(&line) {
             Ok(read) => read,
             // The last line of a killed run may be truncated.
             Err(_) if lines.peek().is_none() => break,
             Err(error) => {
-                return Err(format!(
+                return Err(SnapshotError(format!(
                     "{}:{number}: invalid metrics sample: {error}\nhelp: pass the directory of a stored run",
                     file.display()
-                ));
+                )));
             }
         };
 
@@ -71,10 +77,10 @@ pub fn stored(path: &Path) -> Result<Vec<Round>, String> {
     }
 
     if rounds.values().all(|round| round.reports.is_empty()) {
-        return Err(format!(
+        return Err(SnapshotError(format!(
             "{} contains no overlay data\nhelp: run a campaign whose cluster sets `dissemination` with `membership: hyparview`",
             file.display()
-        ));
+        )));
     }
     Ok(rounds.into_values().collect())
 }
@@ -226,7 +232,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a temporary directory can be created");
         let path = directory.path().join("metrics.jsonl");
         std::fs::write(&path, "{\"time\":1,\"node\":\"n1\",\"counters\":{}}\n").expect("the file can be written");
-        assert!(stored(directory.path()).expect_err("the run has no overlay").contains("no overlay"));
+        assert!(stored(directory.path()).expect_err("the run has no overlay").to_string().contains("no overlay"));
         let line = format!(
             "{{\"time\":7,\"overlay\":{}}}\n",
             serde_json::to_string(&report(1, &[2], None)).expect("the report serializes")
@@ -236,6 +242,6 @@ mod tests {
         std::fs::write(&path, format!("{line}{}", &line[..20])).expect("the file can be written");
         assert_eq!(stored(&path).expect("a truncated last line is ignored")[0].reports.len(), 1);
         std::fs::write(&path, format!("{}\n{line}", &line[..20])).expect("the file can be written");
-        assert!(stored(&path).expect_err("a line is malformed").contains("metrics.jsonl:1: "));
+        assert!(stored(&path).expect_err("a line is malformed").to_string().contains("metrics.jsonl:1: "));
     }
 }

@@ -138,6 +138,11 @@ impl Measurement {
     }
 }
 
+/// The reason why no cluster can have the settings of a scenario.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidScenario(String);
+
 /// Runs a scenario's campaigns, optionally for one workload only, with `count` seeds from `first`.
 /// `on_run` is called after each run.
 ///
@@ -149,9 +154,9 @@ pub fn measure_scenario(
     first: u64,
     count: u64,
     on_run: &(dyn Fn() + Sync),
-) -> Result<Measurement, String> {
+) -> Result<Measurement, InvalidScenario> {
     if let Some(problem) = scenario.problem() {
-        return Err(problem);
+        return Err(InvalidScenario(problem));
     }
 
     let mut trials = scenario_trials(scenario);

@@ -229,7 +229,7 @@ impl<'a> State<'a> {
             Condition::Finished => Ok(()),
             Condition::Log { pattern, .. } => {
                 let matcher = Event::Log(pattern.clone()).matcher();
-                matcher.map(drop).map_err(|(message, help)| Diagnostic::new(message, help))
+                matcher.map(drop).map_err(|error| Diagnostic::new(error.message, error.help))
             }
             Condition::Operations { .. } => require(
                 self.is_workload_running,

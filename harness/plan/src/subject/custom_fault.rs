@@ -141,7 +141,8 @@ impl Subject {
 
     /// Returns the problems with the custom faults of a subject that has no roles.
     pub(super) fn fault_problems(&self) -> Vec<String> {
-        let mut problems: Vec<String> = self.faults.keys().filter_map(|name| name.parse::<FaultName>().err()).collect();
+        let mut problems: Vec<String> =
+            self.faults.keys().filter_map(|name| Some(name.parse::<FaultName>().err()?.to_string())).collect();
         for name in RESERVED_NAMES.into_iter().filter(|name| self.faults.contains_key(*name)) {
             problems.push(format!("the fault `{name}` has the name of a built-in fault\nhelp: rename it"));
         }

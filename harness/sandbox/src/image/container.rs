@@ -19,19 +19,24 @@ pub(super) struct Declared {
     stop_signal: Option<String>,
 }
 
+/// The reason why an image cannot run with a role's settings.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct ContainerError(String);
+
 impl Image {
     /// Returns the image as the nodes with these settings run it, and completes `start` and `stop_signal`
     /// in `subject`. If the role has `command` or `volumes`, call [`fetch_for`](super::fetch_for) first.
     ///
     /// # Errors
     /// Returns a message with a suggested fix if a mounted file or the user does not exist.
-    pub fn configured(mut self, subject: &mut Subject, role: Option<&Role>) -> Result<Image, String> {
+    pub fn configured(mut self, subject: &mut Subject, role: Option<&Role>) -> Result<Image, ContainerError> {
         if let Some(role) = role {
-            self.apply_role(subject, role)?;
+            self.apply_role(subject, role).map_err(ContainerError)?;
         }
 
         match role.and_then(|role| role.user.as_ref()) {
-            Some(user) => self.set_user(user)?,
+            Some(user) => self.set_user(user).map_err(ContainerError)?,
             None if self.process.user.uid != 0 => {}
             None if subject.not_root => self.process.user = User { uid: NOBODY.0, gid: NOBODY.1 },
             None => self.adopt_user_of_script(subject),

@@ -35,6 +35,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
+use hearsay_faults::ActionError;
 use hearsay_support::{SortedMap, SortedSet};
 use hearsay_workloads::stream;
 use nix::poll::{PollFd, PollFlags, ppoll};
@@ -134,9 +135,9 @@ impl Emulator {
     ///
     /// # Errors
     /// Returns a message with a fix if this machine cannot run the emulator.
-    pub fn open() -> Result<Emulator, String> {
+    pub fn open() -> Result<Emulator, ActionError> {
         let tun = Tun::open()?;
-        let routes = Routes::open(tun.index()).map_err(|error| format!("cannot set routes: {error}"))?;
+        let routes = Routes::open(tun.index()).map_err(|error| ActionError(format!("cannot set routes: {error}")))?;
         let state = State {
             began: Instant::now(),
             lines: SortedMap::new(),
@@ -162,7 +163,7 @@ impl Emulator {
             std::thread::Builder::new()
                 .name("bad-links".to_owned())
                 .spawn(emulate)
-                .map_err(|error| format!("cannot start the link emulator's thread: {error}"))?
+                .map_err(|error| ActionError(format!("cannot start the link emulator's thread: {error}")))?
         };
         Ok(Emulator { state, shutdown, thread: Some(thread), routes, faults: SortedMap::new() })
     }

@@ -15,6 +15,7 @@ use crate::Network;
 use crate::addresses::{AddressBook, DISCARD_PORT};
 use anyhow::{anyhow, ensure};
 use hearsay_core::NodeId;
+use hearsay_faults::ActionError;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{Disruption, Evidence, Pair};
 use hearsay_plan::Plan;
@@ -53,14 +54,14 @@ impl BadLinks {
     ///
     /// # Errors
     /// Returns a message with a fix if this machine cannot run the emulator.
-    pub fn open(network: Arc<Network>, seed: u64) -> Result<BadLinks, String> {
+    pub fn open(network: Arc<Network>, seed: u64) -> Result<BadLinks, ActionError> {
         let emulator = Emulator::open()?;
         Ok(BadLinks { emulator, probes: Probes::new(Arc::clone(&network)), network, seed, active: SortedMap::new() })
     }
 
     /// Starts the emulator with the latencies between the plan's zones. The inner error explains why this machine
     /// has no emulator, if the plan can run without it.
-    pub(crate) fn for_plan(network: Arc<Network>, plan: &Plan) -> anyhow::Result<Result<BadLinks, String>> {
+    pub(crate) fn for_plan(network: Arc<Network>, plan: &Plan) -> anyhow::Result<Result<BadLinks, ActionError>> {
         let links = BadLinks::open(network, plan.seed);
         if !plan.zones.have_latency() {
             return Ok(links);

@@ -8,6 +8,7 @@ use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::os::fd::{AsFd, BorrowedFd};
 
+use hearsay_faults::ActionError;
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::net::if_::if_nametoindex;
@@ -43,18 +44,19 @@ impl Tun {
     ///
     /// # Errors
     /// Returns a message with a fix if this machine cannot provide the device.
-    pub(super) fn open() -> Result<Tun, String> {
+    pub(super) fn open() -> Result<Tun, ActionError> {
         // `tun_rs` would create a missing device node and leave it on the host, so test the node first.
-        link_problem().map_or(Ok(()), Err)?;
+        link_problem().map_or(Ok(()), Err).map_err(ActionError)?;
 
         let failed = |error: io::Error| format!("cannot create a device through {NODE}: {error}");
-        let device = DeviceBuilder::new().name(NAME).offload(false).build_sync().map_err(failed)?;
+        let device =
+            DeviceBuilder::new().name(NAME).offload(false).build_sync().map_err(failed).map_err(ActionError)?;
         let flags = fcntl(device.as_fd(), FcntlArg::F_GETFL).map(OFlag::from_bits_retain);
         let nonblocking = flags.and_then(|flags| fcntl(device.as_fd(), FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK)));
-        nonblocking.map_err(|errno| failed(errno.into()))?;
-        let index = if_nametoindex(NAME).map_err(|errno| failed(errno.into()))?;
+        nonblocking.map_err(|errno| ActionError(failed(errno.into())))?;
+        let index = if_nametoindex(NAME).map_err(|errno| ActionError(failed(errno.into())))?;
         routes::bring_up(index, QUEUE_PACKETS)
-            .map_err(|error| format!("cannot use the device created through {NODE}: {error}"))?;
+            .map_err(|error| ActionError(format!("cannot use the device created through {NODE}: {error}")))?;
         Ok(Tun { device, index })
     }
 

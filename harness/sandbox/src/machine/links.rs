@@ -1,5 +1,6 @@
 //! Gives the primitives access to the link emulator.
 
+use hearsay_faults::ActionError;
 use hearsay_faults::{Evidence, HarnessResult};
 
 use super::{Machine, harness_error};
@@ -11,7 +12,7 @@ impl Machine {
         &self,
         evidence: &mut Evidence,
         step: impl FnOnce(&mut BadLinks, &mut Evidence) -> Result<(), LinkError> + Send + 'static,
-    ) -> HarnessResult<Result<(), String>> {
+    ) -> HarnessResult<Result<(), ActionError>> {
         self.run_blocking(evidence, move |machine, evidence| match &mut machine.tools.links {
             Ok(links) => step(links, evidence).map(Ok).map_err(harness_error),
             Err(reason) => Ok(Err(reason.clone())),

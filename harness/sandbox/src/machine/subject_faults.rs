@@ -2,6 +2,7 @@
 
 use hearsay_core::NodeId;
 use hearsay_engine::report::VersionSpan;
+use hearsay_faults::ActionError;
 use hearsay_faults::{HarnessError, HarnessResult, Primitives, Step};
 use tokio::sync::watch;
 
@@ -21,8 +22,8 @@ impl Machine {
         node: NodeId,
         name: &str,
         step: Step,
-    ) -> Option<Result<String, String>> {
-        let Some(operator) = &self.operator else { return Some(Err(format!("{NEEDS_SUBJECT}."))) };
+    ) -> Option<Result<String, ActionError>> {
+        let Some(operator) = &self.operator else { return Some(Err(ActionError(format!("{NEEDS_SUBJECT}.")))) };
         let command = operator.run_fault_command(node, name, step)?;
         // A run that ends early still heals its faults.
         let Some(mut stop) = self.stop.clone() else { return Some(command.await) };
@@ -31,13 +32,13 @@ impl Machine {
         }
         Some(tokio::select! {
             result = command => result,
-            () = until_ended_early(&mut stop) => Err("the run ended before the command did.".to_owned()),
+            () = until_ended_early(&mut stop) => Err("the run ended before the command did.".into()),
         })
     }
 
     pub(super) fn switch_to_upgrade(&self, node: NodeId) -> HarnessResult<()> {
         let operator = self.operator.as_ref().ok_or_else(|| HarnessError(NEEDS_SUBJECT.to_owned()))?;
-        operator.use_upgrade(node).map_err(HarnessError)?;
+        operator.use_upgrade(node).map_err(|error| HarnessError(error.0))?;
         lock(&self.upgraded_at).entry(node).or_insert(self.now());
         Ok(())
     }

@@ -83,10 +83,11 @@ impl<'a> Faults<'a> {
 
     /// Generates a fault, and checks that the cluster allows it now.
     async fn generate(&self, kind: &str, arguments: &[String]) -> Result<PlannedFault, Failure> {
-        let manual = ManualFault::parse(self.plan, kind, arguments).map_err(Failure::usage)?;
+        let manual =
+            ManualFault::parse(self.plan, kind, arguments).map_err(|error| Failure::usage(error.to_string()))?;
         let leader = if manual.targets_leader() { Some(self.leader().await?) } else { None };
         let generated = manual.generate(self.injections + 1, &self.probe.members(), leader, &self.active);
-        let mut planned = generated.map_err(Failure::usage)?;
+        let mut planned = generated.map_err(|error| Failure::usage(error.to_string()))?;
 
         // The plan determines the spare nodes, their configurations and the versions that are installed.
         let is_prepared = self.plan.faults.iter().any(|other| other.fault.kind() == kind);
@@ -199,8 +200,14 @@ impl<'a> Faults<'a> {
     /// Waits until every member serves requests. Gives up as soon as a member has exited.
     async fn await_recovery(&mut self, within: Duration) -> Result<Duration, Failure> {
         let recovery = async {
-            let took = self.probe.prove(&self.required, within).await?;
-            Ok::<_, String>(took + self.probe.wait_until_healthy(within.saturating_sub(took)).await?)
+            let took = self.probe.prove(&self.required, within).await.map_err(|error| error.to_string())?;
+            Ok::<_, String>(
+                took + self
+                    .probe
+                    .wait_until_healthy(within.saturating_sub(took))
+                    .await
+                    .map_err(|error| error.to_string())?,
+            )
         };
         let first_exit = async {
             loop {

@@ -89,7 +89,9 @@ pub async fn serve(
 
 async fn await_ready(system: &impl System, probe: &ClusterProbe<'_>, wait: Option<Duration>) -> Result<(), String> {
     let setup = timeout(wait.unwrap_or(Duration::MAX), system.set_up()).await;
-    setup.map_err(|_| "the subject's `depends_on`, jobs or `setup` did not finish in time (see --wait)")??;
+    setup
+        .map_err(|_| "the subject's `depends_on`, jobs or `setup` did not finish in time (see --wait)")?
+        .map_err(|error| error.to_string())?;
 
     let readiness = probe.wait_until_healthy(wait.unwrap_or(system.ready_within())).await;
     readiness.map(drop).map_err(|missing| format!("it was not ready {missing} (see --wait)"))

@@ -21,6 +21,7 @@ use async_trait::async_trait;
 use futures::future::{Either, select};
 use hearsay_checkers::FinalState;
 use hearsay_core::{ClientRequest, NodeId};
+use hearsay_faults::ActionError;
 use hearsay_support::SortedMap;
 
 use crate::connection::{ConnectionId, Party, Side};
@@ -96,7 +97,7 @@ pub(crate) struct State {
 #[derive(Debug)]
 struct Probe {
     /// The result, or `None` while the probe is in flight.
-    answer: Option<Result<(), String>>,
+    answer: Option<Result<(), ActionError>>,
     /// The waker of the future that waits for the result.
     waker: Option<Waker>,
 }
@@ -166,7 +167,7 @@ impl State {
             ClientEvent::Response { .. } => Ok(()),
             ClientEvent::Lost { reason, .. } => Err(reason.to_owned()),
         };
-        probe.answer = Some(answer);
+        probe.answer = Some(answer.map_err(ActionError));
         if let Some(waker) = probe.waker.take() {
             waker.wake();
         }
@@ -343,9 +344,9 @@ struct ReachNode<'a> {
 }
 
 impl Future for ReachNode<'_> {
-    type Output = Result<(), String>;
+    type Output = Result<(), ActionError>;
 
-    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<(), String>> {
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<(), ActionError>> {
         let mut state = self.state.borrow_mut();
         let probe = state.probes.get_mut(&self.connection).expect("the probe was started");
         match probe.answer.take() {
@@ -368,14 +369,14 @@ impl Drop for ReachNode<'_> {
 
 impl Simulation<'_> {
     /// Checks that `node` responds over the network that clients use.
-    pub(crate) async fn reach_node(&self, node: NodeId) -> Result<(), String> {
+    pub(crate) async fn reach_node(&self, node: NodeId) -> Result<(), ActionError> {
         let slot = PROBE_SLOTS + u32::from(node.0);
         let connection = self.state.borrow_mut().world.dial(Party::Client(slot), node);
         self.state.borrow_mut().probes.insert(connection, Probe { answer: None, waker: None });
         let reach = ReachNode { state: &self.state, connection };
         match select(reach, pin!(self.sleep(PROBE_TIMEOUT))).await {
             Either::Left((answer, _)) => answer,
-            Either::Right(_) => Err(format!("no answer within {} ms", PROBE_TIMEOUT.as_millis())),
+            Either::Right(_) => Err(ActionError(format!("no answer within {} ms", PROBE_TIMEOUT.as_millis()))),
         }
     }
 }

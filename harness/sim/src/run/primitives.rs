@@ -19,6 +19,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::future::select;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
+use hearsay_faults::ActionError;
 
 use crate::run::environment::{Condition, Simulation, Sleep};
 use crate::settings::{ClockSettings, MILLISECOND};
@@ -48,7 +49,12 @@ impl Simulation<'_> {
     }
 
     /// Sends a request that involves other nodes, and waits for at most `timeout` nanoseconds.
-    async fn ask_and_wait(&self, node: NodeId, request: ClientRequest, timeout: u64) -> Result<ClientResponse, String> {
+    async fn ask_and_wait(
+        &self,
+        node: NodeId,
+        request: ClientRequest,
+        timeout: u64,
+    ) -> Result<ClientResponse, ActionError> {
         let request_id =
             self.world(|world| world.begin_direct_request(node, request)).ok_or("its process is not running")?;
         let until = self.now() + timeout;
@@ -57,7 +63,7 @@ impl Simulation<'_> {
                 return Ok(answer);
             }
             if self.now() >= until || self.world(|world| world.died().is_some()) {
-                return Err("it did not answer in time".to_owned());
+                return Err("it did not answer in time".into());
             }
             self.sleep(RESPONSE_POLL_INTERVAL).await;
         }
@@ -80,7 +86,7 @@ impl Primitives for Simulation<'_> {
     }
 
     /// Sends a request to `node`, bypassing the network and its faults.
-    async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, String> {
+    async fn ask(&self, node: NodeId, request: ClientRequest) -> Result<ClientResponse, ActionError> {
         match request {
             ClientRequest::Repair => self.ask_and_wait(node, request, REPAIR_TIMEOUT).await,
             _ if request.is_coordinated() => self.ask_and_wait(node, request, DATA_TIMEOUT).await,
@@ -88,23 +94,23 @@ impl Primitives for Simulation<'_> {
         }
     }
 
-    async fn brief_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+    async fn brief_status(&self, node: NodeId) -> Result<ClientResponse, ActionError> {
         self.world(|world| Ok(ClientResponse::Status(world.running(node)?.brief_status())))
     }
 
-    async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, String> {
+    async fn sampled_status(&self, node: NodeId) -> Result<ClientResponse, ActionError> {
         self.world(|world| world.sample(node))
     }
 
     /// Checks that `node` responds over the network that clients use.
-    async fn reach(&self, node: NodeId) -> Result<(), String> {
+    async fn reach(&self, node: NodeId) -> Result<(), ActionError> {
         self.reach_node(node).await
     }
 
     /// Compares the wall clock of `node` with the true time.
-    async fn read_clock(&self, node: NodeId) -> Result<Reading, String> {
+    async fn read_clock(&self, node: NodeId) -> Result<Reading, ActionError> {
         let ClientResponse::Status(status) = self.ask(node, ClientRequest::Status).await? else {
-            return Err("it sent a response of the wrong type".to_owned());
+            return Err("it sent a response of the wrong type".into());
         };
         let true_time = self.world(|world| ClockSettings::default().now(world.now()).wall.0);
         Ok(Reading::between(true_time, status.wall.0, true_time))
@@ -296,7 +302,7 @@ impl Primitives for Simulation<'_> {
         pairs: &[Pair],
         conditions: LinkConditions,
         _blocked: &BTreeSet<Pair>,
-    ) -> HarnessResult<Result<(), String>> {
+    ) -> HarnessResult<Result<(), ActionError>> {
         let all = self.world(|world| {
             world.wire.degraded.impair(world.seed, &evidence.fault, pairs, conditions);
             world.wire.degraded.len()

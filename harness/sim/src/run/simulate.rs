@@ -199,6 +199,7 @@ fn collect_results(state: State, mut facts: Facts, mut ran: RunOutcome) -> Simul
     let case = has_load.then(|| match recording.history.map(HistoryBuilder::finish) {
         Ok(history) => {
             let recording = needs_recording(&history).then(|| recording_of(recording.lines.as_slice())).transpose();
+            let recording = recording.map_err(|error| error.to_string());
             recording.map(|recording| Case {
                 history,
                 recording,

@@ -33,7 +33,7 @@ fn a_paused_process_handles_queued_events_only_after_it_resumes() {
     let before = handled(&world);
     pass(&mut world, SECOND);
     assert_eq!(handled(&world), before);
-    assert_eq!(world.ask(n(2), ClientRequest::Status).unwrap_err(), "it is paused");
+    assert_eq!(world.ask(n(2), ClientRequest::Status).unwrap_err().0, "it is paused");
     let waiting = world.nodes[node_index(n(2))].waiting.len();
     assert!(waiting >= 8, "{waiting}: two peers have sent four heartbeats each");
     assert!(world.resume(n(2)) && !world.resume(n(2)));

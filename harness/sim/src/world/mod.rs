@@ -29,6 +29,7 @@ use hearsay_core::{
     ClientRequest, ClientResponse, Cluster, ClusterConfig, ConfigError, CoverageCounts, Input, Joining, NodeId, Output,
     Planted, Replica, RequestId, Send, planted,
 };
+use hearsay_faults::ActionError;
 use hearsay_plan::Zones;
 use hearsay_support::SortedMap;
 
@@ -368,7 +369,7 @@ impl World {
     ///
     /// # Errors
     /// Returns an error if the node is not running or does not respond immediately.
-    pub(crate) fn ask(&mut self, id: NodeId, request: ClientRequest) -> Result<ClientResponse, String> {
+    pub(crate) fn ask(&mut self, id: NodeId, request: ClientRequest) -> Result<ClientResponse, ActionError> {
         self.running(id)?;
         let node = &mut self.nodes[node_index(id)];
         node.last_request += 1;
@@ -385,7 +386,7 @@ impl World {
                 self.add_driver_counters(id, &mut response);
                 Ok(response)
             }
-            None => Err("it did not answer at once".to_owned()),
+            None => Err("it did not answer at once".into()),
         }
     }
 
@@ -393,7 +394,7 @@ impl World {
     ///
     /// # Errors
     /// Returns an error if the node is not running.
-    pub(crate) fn sample(&mut self, id: NodeId) -> Result<ClientResponse, String> {
+    pub(crate) fn sample(&mut self, id: NodeId) -> Result<ClientResponse, ActionError> {
         self.running(id)?;
         let node = &mut *self.nodes[node_index(id)];
         let replica = node.replica.as_mut().expect("the node is running");
@@ -406,12 +407,12 @@ impl World {
     ///
     /// # Errors
     /// Returns an error if the node is down, starting or paused.
-    pub(crate) fn running(&self, id: NodeId) -> Result<&Replica, String> {
+    pub(crate) fn running(&self, id: NodeId) -> Result<&Replica, ActionError> {
         let node = &self.nodes[node_index(id)];
         match node.process {
             Process::Running => Ok(node.replica.as_ref().expect("a process has a replica")),
-            Process::Down | Process::Starting => Err("its process is not running".to_owned()),
-            Process::Paused => Err("it is paused".to_owned()),
+            Process::Down | Process::Starting => Err("its process is not running".into()),
+            Process::Paused => Err("it is paused".into()),
         }
     }
 

@@ -15,7 +15,7 @@ use hearsay_engine::{
 };
 use hearsay_inputs::model_program;
 use hearsay_plan::{Plan, PlanError};
-use hearsay_report::render_judgement_with_keys;
+use hearsay_report::render_judgement;
 use hearsay_workloads::{Expectation, RESTARTS};
 use serde::Serialize;
 
@@ -152,14 +152,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     } else {
         let title = format!("hearsay check {}, commit {}", result.path, hearsay_engine::commit());
         let keys = result.violating_keys.as_deref();
-        print_result(&render_judgement_with_keys(
-            &title,
-            &result.notes,
-            &result.results,
-            keys,
-            &result.problems,
-            result.outcome,
-        ));
+        print_result(&render_judgement(&title, &result.notes, &result.results, keys, &result.problems, result.outcome));
     }
     ExitCode::from(result.exit_code)
 }

@@ -332,7 +332,9 @@ impl Doubt {
 /// Returns the names of the selected models that the history violates.
 fn violated_models(args: &CheckArgs, input: &Input, case: &Case, options: CheckOptions) -> Result<Vec<String>, String> {
     let verdicts = match &args.model_program {
-        Some(command) => vec![judge_by_program(command, case, &options, ProgramLimits::default())?],
+        Some(command) => vec![
+            judge_by_program(command, case, &options, ProgramLimits::default()).map_err(|error| error.to_string())?,
+        ],
         None => check_models(args, input, case, &|| options.clone())?.verdicts,
     };
     let violated = verdicts.into_iter().filter(|verdict| verdict.judgement == Judgement::Violated);
@@ -453,7 +455,9 @@ fn check_loaded(
         }
         let orders = args.json.then(|| program_orders.clone());
         let options = CheckOptions { orders, ..args.models.options() };
-        let verdicts = vec![judge_by_program(command, &case, &options, ProgramLimits::default())?];
+        let verdicts = vec![
+            judge_by_program(command, &case, &options, ProgramLimits::default()).map_err(|error| error.to_string())?,
+        ];
         Findings { verdicts, ..Findings::default() }
     } else {
         check_models(args, input, &case, &|| args.models.options())?

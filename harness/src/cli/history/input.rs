@@ -162,7 +162,8 @@ impl Input {
             if !identities.insert(path.canonicalize().unwrap_or_else(|_| path.clone())) {
                 return Err(format!("{} is given twice\nhelp: name each file once", path.display()));
             }
-            let file = HistoryFile::open(&path, memory_bytes_max / paths.len() as u64)?;
+            let file =
+                HistoryFile::open(&path, memory_bytes_max / paths.len() as u64).map_err(|error| error.to_string())?;
             files.push((path.display().to_string(), file));
         }
 

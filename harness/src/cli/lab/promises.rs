@@ -241,7 +241,8 @@ struct ModelJson<'a> {
 /// Tests the guarantees ("promises") in the simulator, and prints the verdicts and counterexamples.
 fn run_measured(args: &PromisesArgs, scenario: &Scenario) -> Result<Outcome, String> {
     let bar = progress_bar(None);
-    let measurement = measure_scenario(scenario, None, args.seed, args.seeds, &|| bar.inc(1))?;
+    let measurement =
+        measure_scenario(scenario, None, args.seed, args.seeds, &|| bar.inc(1)).map_err(|error| error.to_string())?;
     bar.set_message("shrinking counterexamples");
     let counterexamples = counterexamples(args, &measurement.models)?;
     bar.finish_and_clear();

@@ -8,13 +8,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
-use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
+use futures::{FutureExt, TryFutureExt};
 use hearsay_core::NodeId;
 use hearsay_engine::RunOutcome;
 use hearsay_engine::client::ClientSettings;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::RunDirectory;
+use hearsay_faults::ActionError;
 use hearsay_plan::{Plan, PlannedOperation, subject};
 use hearsay_sandbox::firewall::{Firewall, FirewallKind};
 use hearsay_sandbox::progress::Progress;
@@ -160,8 +161,8 @@ struct Prober {
 }
 
 impl Operator for Prober {
-    fn serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), String>> {
-        probe(&self.router, &self.workload, node).boxed()
+    fn serves(&self, node: NodeId) -> BoxFuture<'_, Result<(), ActionError>> {
+        probe(&self.router, &self.workload, node).map_err(ActionError).boxed()
     }
 }
 

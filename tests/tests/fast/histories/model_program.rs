@@ -196,7 +196,7 @@ fn an_invalid_command_is_rejected() {
         judge_by_program(command, &small_case(), &CheckOptions::default(), ProgramLimits::default())
             .expect_err("the command is invalid")
     };
-    assert!(refuse("python3 'stack.py").contains("unclosed quote"));
-    assert!(refuse("  ").contains("command is empty"));
-    assert!(refuse("no-such-program-anywhere x").contains("cannot start the model program"));
+    assert!(refuse("python3 'stack.py").to_string().contains("unclosed quote"));
+    assert!(refuse("  ").to_string().contains("command is empty"));
+    assert!(refuse("no-such-program-anywhere x").to_string().contains("cannot start the model program"));
 }

@@ -70,7 +70,7 @@ impl PreloadClient for NodeClient<'_> {
         };
 
         let decode = |values: &[Value]| Some(values.iter().map(|value| number_in(value, value_bytes)).collect());
-        match self.primitives.ask(node, request).await.map_err(CallError::Unknown)? {
+        match self.primitives.ask(node, request).await.map_err(|error| CallError::Unknown(error.0))? {
             ClientResponse::Written { .. } => Ok(None),
             ClientResponse::Read { value, .. } => Ok(decode(value.as_slice())),
             ClientResponse::Siblings { values, context } => {

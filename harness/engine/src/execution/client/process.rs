@@ -256,7 +256,11 @@ impl ClientProcess {
         let bytes = value.0.len();
         let min_bytes = self.settings.value_bytes;
         let too_short = || format!("{bytes} bytes, and no client wrote less than {min_bytes}");
-        if bytes < min_bytes { Err(ReplyError::CorruptReply.encode(too_short())) } else { decode_value(value) }
+        if bytes < min_bytes {
+            Err(ReplyError::CorruptReply.encode(too_short()))
+        } else {
+            decode_value(value).map_err(|error| error.to_string())
+        }
     }
 
     /// Decodes a read of a set or counter and remembers it for the next write.

@@ -8,6 +8,7 @@
 
 use hearsay_checkers::{Event, Items};
 use hearsay_core::{ClientRequest, ClientResponse, Key, KnownMember, LocalEntry, NodeId, Value, WallTime};
+use hearsay_faults::ActionError;
 use hearsay_support::OrderBy;
 use hearsay_workloads::{DataKind, NEWS};
 
@@ -47,7 +48,7 @@ pub fn looks_at_node(kind: DataKind) -> Vec<ClientRequest> {
 /// Returns a message if the response is incomplete.
 pub(super) fn decode_read(event: &mut Event, response: ClientResponse) -> Result<(), String> {
     let mut decode =
-        |value: &Value| decode_value(value).map_err(|error| event.error = Some(error)).unwrap_or(FOREIGN_NUMBER);
+        |value: &Value| decode_value(value).map_err(|error| event.error = Some(error.0)).unwrap_or(FOREIGN_NUMBER);
     match response {
         ClientResponse::Deliveries { deliveries, missed, incarnation, .. } => {
             require_complete(missed)?;
@@ -82,13 +83,13 @@ pub(super) fn process_name(node: &str, incarnation: u64) -> String {
 ///
 /// # Errors
 /// Returns a message if the response is incomplete or reports a failure.
-pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<LocalEntry>, String> {
+pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<LocalEntry>, ActionError> {
     let entry =
         |key: &[u8], stamp, value| LocalEntry { key: Key(key.to_vec()), stamp: WallTime(stamp), value: Some(value) };
     let mut entries = Vec::new();
     match response {
         ClientResponse::Deliveries { deliveries, missed, .. } => {
-            require_complete(missed)?;
+            require_complete(missed).map_err(ActionError)?;
             for payload in deliveries.into_iter().map(|delivered| delivered.payload) {
                 entries.push(entry(&[b"broadcast ", payload.0.as_slice()].concat(), 0, payload));
             }
@@ -109,8 +110,8 @@ pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<Loc
                 entries.extend(down.map(|by| entry(&key("marked down"), node.0.into(), encode_value(by.0.into()))));
             }
         }
-        ClientResponse::Failed(error) => return Err(error.message),
-        _ => return Err(format!("{node} sent an incomplete response, or a response of the wrong type")),
+        ClientResponse::Failed(error) => return Err(ActionError(error.message)),
+        _ => return Err(ActionError(format!("{node} sent an incomplete response, or a response of the wrong type"))),
     }
 
     entries.order_by(|a, b| a.key.cmp(&b.key));

@@ -33,18 +33,23 @@ pub fn encode_value_of(number: u64, bytes: usize) -> Value {
     Value(text)
 }
 
+/// A value that no client wrote. The text is the error of the operation that returned it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct ForeignValue(pub String);
+
 /// Decodes the number in a value.
 ///
 /// # Errors
 /// Returns a message for the history if [`encode_value_of`] cannot have produced the bytes.
-pub fn decode_value(value: &Value) -> Result<u64, String> {
+pub fn decode_value(value: &Value) -> Result<u64, ForeignValue> {
     let digits = value.0.split(|byte| *byte == SEPARATOR).next().unwrap_or_default();
     let number = std::str::from_utf8(digits).ok().and_then(|text| text.parse::<u64>().ok());
     let repeats = value.0.get(digits.len() + 1..).is_none_or(|rest| value.0.starts_with(rest));
     let is_encoding_of = |number: u64| repeats && itoa::Buffer::new().format(number).as_bytes() == digits;
     match number {
         Some(number) if number != FOREIGN_VALUE && is_encoding_of(number) => Ok(number),
-        _ => Err(describe_corrupt_value(value)),
+        _ => Err(ForeignValue(describe_corrupt_value(value))),
     }
 }
 
@@ -83,7 +88,7 @@ mod tests {
             b"12|12\n12|",
         ] {
             let error = decode_value(&Value(bytes.to_vec())).unwrap_err();
-            assert!(error.contains("no client wrote"), "{error}");
+            assert!(error.to_string().contains("no client wrote"), "{error}");
         }
     }
 }

@@ -227,7 +227,7 @@ impl Nemesis<'_> {
         let probe = self.probe;
         let limit = Duration::from_nanos(self.limit());
         let Some(proof) = self.wait_for(wait, probe.prove(&required, limit)).await else { return Ok(Ok(())) };
-        Ok(proof.map(drop).map_err(Obstacle::NotReady))
+        Ok(proof.map(drop).map_err(|error| Obstacle::NotReady(error.0)))
     }
 
     /// Returns the later faults that overlap the fault at `index`, directly or through others.

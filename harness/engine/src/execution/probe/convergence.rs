@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use hearsay_checkers::{FinalEntry, encode_siblings};
 use hearsay_core::{Key, LocalEntry, NodeId, StatusReport, Value};
+use hearsay_faults::ActionError;
 use hearsay_plan::Plan;
 use hearsay_support::{SortedMap, counted};
 use hearsay_workloads::DataKind;
@@ -15,7 +16,7 @@ use super::proof::list;
 use crate::execution::{FOREIGN_VALUE, decode_value};
 
 /// The local entries of each node, or the reason why the scan failed.
-pub type Scans = BTreeMap<NodeId, Result<Vec<LocalEntry>, String>>;
+pub type Scans = BTreeMap<NodeId, Result<Vec<LocalEntry>, ActionError>>;
 
 /// The longest time for which an agreement is watched, unless a replica has relapsed.
 const WATCH_MAX_MS: u64 = 6_000;
@@ -85,7 +86,7 @@ pub(crate) fn differing_from(
 
 /// Returns a message for each node that has undelivered hints or did not report its status.
 pub fn undelivered_hints(statuses: &Statuses) -> Vec<String> {
-    let messages = |(node, status): (&NodeId, &Result<StatusReport, String>)| match status {
+    let messages = |(node, status): (&NodeId, &Result<StatusReport, ActionError>)| match status {
         Ok(status) => match status.counters.get("hints_pending") {
             None | Some(0) => None,
             Some(records) => Some(format!("{node} still has {} to deliver to other nodes.", counted(*records, "hint"))),
@@ -211,7 +212,7 @@ mod tests {
     #[test]
     fn a_failed_scan_prevents_convergence() {
         let mut all = scans([&[], &[], &[]]);
-        all.insert(NodeId(2), Err("timed out".to_owned()));
+        all.insert(NodeId(2), Err("timed out".into()));
         assert_eq!(differing(&all, 2, false), ["n2 could not be scanned (timed out)"]);
         assert_eq!(final_entries(&all, DataKind::Register).1, ["n2: timed out"]);
     }
@@ -237,7 +238,7 @@ mod tests {
         let mut statuses: Statuses = [(NodeId(1), status(Some(0))), (NodeId(2), status(None))].into_iter().collect();
         assert_eq!(undelivered_hints(&statuses), [""; 0]);
         statuses.insert(NodeId(2), status(Some(3)));
-        statuses.insert(NodeId(3), Err("timed out".to_owned()));
+        statuses.insert(NodeId(3), Err("timed out".into()));
         let messages = undelivered_hints(&statuses);
         assert_eq!(messages[0], "n2 still has 3 hints to deliver to other nodes.");
         assert_eq!((messages.len(), messages[1].contains("timed out")), (2, true));

@@ -16,6 +16,7 @@ use futures::future::{AbortHandle, FutureExt, abortable, join_all};
 use futures::lock::Mutex;
 use hearsay_core::ring::Ring;
 use hearsay_core::{ClientRequest, ClientResponse, Key, LocalEntry, NodeId, StatusReport};
+use hearsay_faults::ActionError;
 use hearsay_faults::{ActiveFaults, Evidence, Fault, Injector, Primitives, Requirements, Rings, still_off};
 use hearsay_plan::{Plan, Preload};
 use hearsay_workloads::DataKind;
@@ -84,10 +85,10 @@ pub struct ClusterProbe<'a> {
 /// Some entries in ascending order, and whether more follow.
 type Page = (Vec<LocalEntry>, bool);
 /// The time at which a request was sent, and its result.
-type TimedResult = (u64, Result<(), String>);
+type TimedResult = (u64, Result<(), ActionError>);
 
 /// The result of verifying recovery: the time it took, or the requirements that were still unmet.
-pub(crate) type Proof = Result<Duration, String>;
+pub(crate) type Proof = Result<Duration, ActionError>;
 
 impl<'a> ClusterProbe<'a> {
     /// Creates a probe for a started cluster with no active faults.
@@ -146,7 +147,11 @@ impl<'a> ClusterProbe<'a> {
     }
 
     /// Sends a request of a verification, and records whether the node answered.
-    async fn ask_node<T>(&self, node: NodeId, request: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    async fn ask_node<T>(
+        &self,
+        node: NodeId,
+        request: impl Future<Output = Result<T, ActionError>>,
+    ) -> Result<T, ActionError> {
         let asked = self.primitives.now();
         let answer = request.await?;
         self.answered.borrow_mut().insert(node, asked);
@@ -204,7 +209,7 @@ impl<'a> ClusterProbe<'a> {
     pub async fn rings(&self, nodes: impl IntoIterator<Item = NodeId>) -> Rings {
         let ring = async |node| match self.primitives.ask(node, ClientRequest::Ring).await? {
             ClientResponse::Ring(report) => Ok(report),
-            other => Err(unexpected_response(other)),
+            other => Err(ActionError(unexpected_response(other))),
         };
         Self::query_each(nodes, ring).await
     }
@@ -213,13 +218,13 @@ impl<'a> ClusterProbe<'a> {
     pub async fn scans(&self, nodes: impl IntoIterator<Item = NodeId>, kind: DataKind) -> Scans {
         let scan = async |node| match kind.is_fully_replicated() {
             true => self.scan_published(node, kind).await,
-            false => self.scan(node).await.map_err(|error| error.to_string()),
+            false => self.scan(node).await.map_err(|error| ActionError(error.to_string())),
         };
         Self::query_each(nodes, scan).await
     }
 
     /// Reads the broadcasts or options that a node has received.
-    async fn scan_published(&self, node: NodeId, kind: DataKind) -> Result<Vec<LocalEntry>, String> {
+    async fn scan_published(&self, node: NodeId, kind: DataKind) -> Result<Vec<LocalEntry>, ActionError> {
         let mut all = Vec::new();
         for request in looks_at_node(kind) {
             all.extend(entries_of_node(node, self.primitives.ask(node, request).await?)?);
@@ -261,10 +266,11 @@ impl<'a> ClusterProbe<'a> {
     /// Reads the next page of a node's local entries, and checks that the keys ascend.
     pub(crate) async fn scan_page(&self, node: NodeId, after: Option<Key>) -> Result<Page, ScanError> {
         let request = ClientRequest::LocalScan { after: after.clone(), limit: SCAN_PAGE };
-        let (entries, more) = match self.primitives.ask(node, request).await.map_err(ScanError::Request)? {
-            ClientResponse::Entries { entries, more } => (entries, more),
-            other => return Err(ScanError::Request(unexpected_response(other))),
-        };
+        let (entries, more) =
+            match self.primitives.ask(node, request).await.map_err(|error| ScanError::Request(error.0))? {
+                ClientResponse::Entries { entries, more } => (entries, more),
+                other => return Err(ScanError::Request(unexpected_response(other))),
+            };
         let ascending = entries.is_sorted_by(|a, b| a.key < b.key);
         if !ascending || entries.first().is_some_and(|first| Some(&first.key) <= after.as_ref()) {
             return Err(ScanError::Unordered);
@@ -299,8 +305,8 @@ impl<'a> ClusterProbe<'a> {
 
             let requests = self.latest_requests.try_lock();
             let errors = requests.iter().flat_map(|it| it.values()).filter_map(|(_, result)| result.as_ref().err());
-            if let Some(reason) = errors.into_iter().find_map(|error| ReplyError::Unsupported.decode(error)) {
-                return Err(format!("because the client lacks the reads of the workload: {reason}"));
+            if let Some(reason) = errors.into_iter().find_map(|error| ReplyError::Unsupported.decode(&error.0)) {
+                return Err(ActionError(format!("because the client lacks the reads of the workload: {reason}")));
             }
             drop(requests);
 
@@ -311,7 +317,11 @@ impl<'a> ClusterProbe<'a> {
             let limit = within.as_nanos() as u64;
             let end = self.clock.map_or(began + limit, |clock| Deadline::after(clock, limit).count_from(began).end());
             if began + counted >= end {
-                return Err(format!("after {:.0} s of waiting: {}", within.as_secs_f64(), summary(&missing)));
+                return Err(ActionError(format!(
+                    "after {:.0} s of waiting: {}",
+                    within.as_secs_f64(),
+                    summary(&missing)
+                )));
             }
             self.await_next_poll().await;
             // Each poll of a subject may start client programs, which would slow down a long start further.
@@ -406,11 +416,11 @@ impl<'a> ClusterProbe<'a> {
 }
 
 /// Extracts the status from a response, and checks that it comes from `node`.
-fn extract_status(node: NodeId, response: ClientResponse) -> Result<StatusReport, String> {
+fn extract_status(node: NodeId, response: ClientResponse) -> Result<StatusReport, ActionError> {
     match response {
         ClientResponse::Status(report) if report.node == node => Ok(report),
-        ClientResponse::Status(report) => Err(format!("{} answered in its place", report.node)),
-        other => Err(unexpected_response(other)),
+        ClientResponse::Status(report) => Err(ActionError(format!("{} answered in its place", report.node))),
+        other => Err(ActionError(unexpected_response(other))),
     }
 }
 

@@ -317,9 +317,9 @@ mod tests {
     #[test]
     fn unresponsive_nodes_are_reported() {
         let mut scans = scans([&[], &[], &[]]);
-        scans.insert(n(2), Err("timed out".to_owned()));
+        scans.insert(n(2), Err("timed out".into()));
         let mut seen = statuses([1, 1, 1], 2);
-        seen.insert(n(2), Err("timed out".to_owned()));
+        seen.insert(n(2), Err("timed out".into()));
         let explanation = explanation(&scans, &seen);
         assert_eq!(
             explanation[..2],

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::ring::Ring;
 use hearsay_core::{NodeId, StatusReport};
+use hearsay_faults::ActionError;
 use hearsay_faults::{ActiveFaults, Endpoint, Requirements, RingChange};
 use hearsay_plan::{Plan, topology_at_end};
 
@@ -18,7 +19,7 @@ pub use crate::schedule::list;
 const MISSING_SHOWN_MAX: usize = 3;
 
 /// The status of each node, or the reason why it is unavailable.
-pub type Statuses = BTreeMap<NodeId, Result<StatusReport, String>>;
+pub type Statuses = BTreeMap<NodeId, Result<StatusReport, ActionError>>;
 
 /// The pairs of nodes that are linked in a healthy cluster, which are those that share a key range.
 #[derive(Clone, Debug)]
@@ -78,7 +79,7 @@ impl Neighbourhood {
 }
 
 /// Returns a message for each node that clients could not reach.
-pub fn unreached<T>(answers: &BTreeMap<NodeId, Result<T, String>>) -> Vec<String> {
+pub fn unreached<T>(answers: &BTreeMap<NodeId, Result<T, ActionError>>) -> Vec<String> {
     let silent = answers.iter().filter_map(|(node, answer)| Some((node, answer.as_ref().err()?)));
     silent.map(|(node, reason)| format!("clients cannot reach {node} ({reason})")).collect()
 }
@@ -143,7 +144,7 @@ pub fn summary(missing: &[String]) -> String {
 }
 
 fn reported_status(statuses: &Statuses, node: NodeId) -> Result<&StatusReport, &str> {
-    statuses.get(&node).ok_or("it was not asked")?.as_ref().map_err(String::as_str)
+    statuses.get(&node).ok_or("it was not asked")?.as_ref().map_err(|error| error.0.as_str())
 }
 
 #[cfg(test)]
@@ -198,7 +199,7 @@ mod tests {
     fn each_defect_is_named_once() {
         let none = ActiveFaults::default();
         let mut statuses = healthy();
-        statuses.insert(n(2), Err("timed out".to_owned()));
+        statuses.insert(n(2), Err("timed out".into()));
         check(&everything(), &none, &statuses, &["n2 did not report its status (timed out)"]);
 
         let mut statuses = healthy();
@@ -220,7 +221,7 @@ mod tests {
     #[test]
     fn effects_of_active_faults_are_exempt() {
         let mut statuses = healthy();
-        statuses.insert(n(3), Err("connection lost".to_owned()));
+        statuses.insert(n(3), Err("connection lost".into()));
         for node in [1, 2] {
             change(&mut statuses, node, |status| {
                 status.peers = vec![PeerStatus { peer: n(3 - node), linked: false, alive: false }];
@@ -244,7 +245,7 @@ mod tests {
     #[test]
     fn an_unresponsive_node_is_unreached() {
         let mut answers = healthy();
-        answers.insert(n(3), Err("timed out".to_owned()));
+        answers.insert(n(3), Err("timed out".into()));
         assert_eq!(unreached(&answers), ["clients cannot reach n3 (timed out)"]);
     }
 

@@ -76,6 +76,8 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
 mod tests {
     use hearsay_core::{MemberReport, RingReport};
 
+    use hearsay_faults::ActionError;
+
     use super::*;
     use hearsay_faults::{RingChange, phases_after};
 
@@ -83,7 +85,7 @@ mod tests {
         NodeId(number)
     }
 
-    fn ring(node: u16, view: u64, members: &[(u16, Phase)]) -> (NodeId, Result<RingReport, String>) {
+    fn ring(node: u16, view: u64, members: &[(u16, Phase)]) -> (NodeId, Result<RingReport, ActionError>) {
         let member = |&(node, phase): &(u16, Phase)| MemberReport {
             node: n(node),
             phase,
@@ -135,7 +137,7 @@ mod tests {
         let other: Rings = [ring(1, 5, JOINED), ring(2, 4, JOINING)].into();
         let missing = unsettled(&required, &none, &other, &[]);
         assert_eq!(missing, ["n3 is joining as n2 sees it", "n2 and n1 disagree about the ring's members"]);
-        let silent: Rings = [ring(1, 5, JOINED), (n(2), Err("timed out".to_owned()))].into();
+        let silent: Rings = [ring(1, 5, JOINED), (n(2), Err("timed out".into()))].into();
         assert_eq!(unsettled(&required, &none, &silent, &[]), ["n2 did not report its ring (timed out)"]);
     }
 

@@ -10,7 +10,9 @@ use std::time::Duration;
 
 use hearsay_checkers::{Judgement, Properties, Reason, Verdict};
 use hearsay_core::NodeId;
+use hearsay_plan::InvalidLogPattern;
 use hearsay_plan::subject::Password;
+use hearsay_plan::subject::PasswordError;
 use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher, Plan};
 use hearsay_support::{OrderBy, SortedMap, counted};
 
@@ -35,6 +37,17 @@ const ESCAPE: char = '\x1b';
 
 pub(super) const PROPERTIES: Properties =
     Properties { counts: &[("lines_checked", "forbidden-line")], ..super::OF_EVENTS };
+
+/// The reason why the logs of a plan cannot be checked.
+#[derive(Debug, thiserror::Error)]
+pub enum LogCheckError {
+    /// The subject's password, which the findings must hide, is not available.
+    #[error(transparent)]
+    Password(#[from] PasswordError),
+    /// A pattern is invalid.
+    #[error(transparent)]
+    Pattern(#[from] InvalidLogPattern),
+}
 
 /// Checks the logs of a run as they are written. All times are relative to one arbitrary instant.
 #[derive(Debug)]
@@ -80,9 +93,9 @@ impl LogChecker {
     ///
     /// # Errors
     /// Returns an error if a pattern is invalid or the subject's password cannot be found.
-    pub fn from_plan(plan: &Plan, first_line: u64) -> Result<LogChecker, String> {
+    pub fn from_plan(plan: &Plan, first_line: u64) -> Result<LogChecker, LogCheckError> {
         let password = plan.subject.as_ref().map(|subject| subject.password()).transpose();
-        let password = password.map_err(|error| error.to_string())?.flatten();
+        let password = password?.flatten();
         let mut logs = SortedMap::new();
         let mut findings = Findings { password, ..Findings::default() };
         // Nodes with the same patterns have consecutive numbers, and share a compiled matcher.

@@ -90,9 +90,9 @@ fn run(options: &Options) -> Result<Vec<Section>, String> {
 
 /// Measures a simulated cluster of `nodes` nodes.
 fn simulated(nodes: u16) -> Result<Section, String> {
-    let during_repair = latencies(nodes, true, 1)?;
+    let during_repair = latencies(nodes, true, 1).map_err(|error| error.to_string())?;
     // The baseline without repair is measured only in a small cluster.
-    let idle = if nodes > FEW { None } else { Some(latencies(nodes, false, 1)?) };
+    let idle = if nodes > FEW { None } else { Some(latencies(nodes, false, 1).map_err(|error| error.to_string())?) };
 
     let row = |name: &str, list: &[f64]| {
         let at = |share| format!("{:.2} ms", Latencies::at(list, share));

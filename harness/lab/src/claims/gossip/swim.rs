@@ -1,7 +1,9 @@
 //! Tests claim 22, from Das, Gupta and Motivala, *SWIM: Scalable Weakly-consistent Infection-style
 //! Process Group Membership Protocol*, 2002. Heartbeats to all peers are the control.
 
+use hearsay_core::ConfigError;
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Detection, NodeId, StatusReport};
+use hearsay_faults::ActionError;
 use hearsay_sim::SimulatedCluster;
 
 use crate::claims::{Claim, Figure, Measured, Options, Section};
@@ -22,9 +24,9 @@ const POLL_INTERVAL_MS: u64 = 250;
 #[derive(Debug, thiserror::Error)]
 enum ClusterError {
     #[error("the simulated cluster did not start: {0}")]
-    Start(String),
+    Start(ConfigError),
     #[error("a node did not report its status: {0}")]
-    Status(String),
+    Status(ActionError),
     #[error("a node answered a status request with a response of the wrong type")]
     WrongResponse,
 }

@@ -96,7 +96,9 @@ impl ScenarioCluster {
             let cluster = Box::new(cluster.map_err(|error| format!("the nodes did not start: {error:#}"))?);
             Backend::Real { runtime, cluster, connections: BTreeMap::new() }
         } else {
-            Backend::Simulated(Box::new(SimulatedCluster::from_config(config, SEED, options.planted())?))
+            Backend::Simulated(Box::new(
+                SimulatedCluster::from_config(config, SEED, options.planted()).map_err(|error| error.to_string())?,
+            ))
         };
         let mut scenario = ScenarioCluster { backend, down: Vec::new(), nodes };
         scenario.wait_until_settled()?;
@@ -106,7 +108,10 @@ impl ScenarioCluster {
     /// Sends requests concurrently. A response that reports a failure is returned as `Ok`.
     pub(super) fn requests(&mut self, requests: Vec<(NodeId, ClientRequest)>) -> Vec<Result<ClientResponse, String>> {
         match &mut self.backend {
-            Backend::Simulated(cluster) => cluster.requests(requests, REQUEST_TIMEOUT_MS),
+            Backend::Simulated(cluster) => {
+                let answers = cluster.requests(requests, REQUEST_TIMEOUT_MS);
+                answers.into_iter().map(|answer| answer.map_err(|error| error.0)).collect()
+            }
             Backend::Real { runtime, cluster, connections } => runtime.block_on(async {
                 for (node, _) in &requests {
                     if connections.get(node).is_none_or(ClientConnection::is_closed)

@@ -22,15 +22,18 @@ pub struct Override {
 }
 
 impl Override {
-    fn new(flag: &'static str, key: &str, text: &str) -> Result<Override, String> {
+    fn new(flag: &'static str, key: &str, text: &str) -> Result<Override, OverrideError> {
         let text = text.trim();
         if text.is_empty() {
-            return Err(format!("a value of `{key}` is missing\nhelp: give a value, or `null` to remove the key"));
+            return Err(OverrideError::Invalid(format!(
+                "a value of `{key}` is missing\nhelp: give a value, or `null` to remove the key"
+            )));
         }
         let quoting = "help: to pass a string, put it in double quotes, and protect those from the shell";
-        let value = Node::parse(text).map_err(|error| format!("`{text}` is {}\n{quoting}", error.what))?;
+        let value = Node::parse(text)
+            .map_err(|error| OverrideError::Invalid(format!("`{text}` is {}\n{quoting}", error.what)))?;
         if value.value == Value::Null && !matches!(text, "null" | "~") {
-            return Err(format!("`{text}` is an empty value in YAML\n{quoting}"));
+            return Err(OverrideError::Invalid(format!("`{text}` is an empty value in YAML\n{quoting}")));
         }
         Ok(Override { flag, key: key.to_owned(), text: text.to_owned(), value })
     }
@@ -119,9 +122,9 @@ impl fmt::Display for Override {
 }
 
 impl FromStr for Override {
-    type Err = String;
+    type Err = OverrideError;
 
-    fn from_str(argument: &str) -> Result<Override, String> {
+    fn from_str(argument: &str) -> Result<Override, OverrideError> {
         let (key, text) = split_key(argument, "KEY=VALUE, such as write_level=one")?;
         Override::new("--set", key, text)
     }
@@ -134,19 +137,25 @@ pub struct Axis {
 }
 
 impl FromStr for Axis {
-    type Err = String;
+    type Err = OverrideError;
 
-    fn from_str(argument: &str) -> Result<Axis, String> {
+    fn from_str(argument: &str) -> Result<Axis, OverrideError> {
         let (key, list) = split_key(argument, "KEY=VALUE,VALUE, such as write_level=one,quorum")?;
         let texts = split_values(list);
         if texts.len() > COMBINATIONS_MAX {
-            return Err(format!("{} values are too many\nhelp: give at most {COMBINATIONS_MAX}", texts.len()));
+            return Err(OverrideError::Invalid(format!(
+                "{} values are too many\nhelp: give at most {COMBINATIONS_MAX}",
+                texts.len()
+            )));
         }
         let mut values: Vec<Override> = Vec::new();
         for text in texts {
             let value = Override::new("--matrix", key, text)?;
             if values.contains(&value) {
-                return Err(format!("the value `{}` is listed twice\nhelp: list each value once", value.text));
+                return Err(OverrideError::Invalid(format!(
+                    "the value `{}` is listed twice\nhelp: list each value once",
+                    value.text
+                )));
             }
             values.push(value);
         }
@@ -179,9 +188,11 @@ pub fn combinations(axes: &[Axis]) -> Result<Vec<Vec<Override>>, OverrideError> 
     Ok(all)
 }
 
-fn split_key<'a>(argument: &'a str, form: &str) -> Result<(&'a str, &'a str), String> {
+fn split_key<'a>(argument: &'a str, form: &str) -> Result<(&'a str, &'a str), OverrideError> {
     let parts = argument.split_once('=').map(|(key, value)| (key.trim(), value));
-    parts.filter(|(key, _)| !key.split('.').any(str::is_empty)).ok_or_else(|| format!("expected {form}"))
+    parts
+        .filter(|(key, _)| !key.split('.').any(str::is_empty))
+        .ok_or_else(|| OverrideError::Invalid(format!("expected {form}")))
 }
 
 /// Splits at the commas that are outside brackets, braces and quotes.

@@ -18,7 +18,11 @@ fn load_text(text: &str, settings: &[&str], is_swarm: bool) -> Result<Campaign, 
 }
 
 fn load_named(name: &str, settings: &[&str], is_swarm: bool) -> Result<Campaign, String> {
-    let overrides: Vec<Override> = settings.iter().map(|setting| setting.parse()).collect::<Result<_, _>>()?;
+    let overrides: Vec<Override> = settings
+        .iter()
+        .map(|setting| setting.parse())
+        .collect::<Result<_, OverrideError>>()
+        .map_err(|error| error.to_string())?;
     load_with(name, &overrides, is_swarm).map_err(|error| error.to_string())
 }
 
@@ -131,7 +135,11 @@ fn a_subject_keeps_the_names_that_later_releases_also_use() {
 #[test]
 fn a_matrix_has_every_combination_up_to_a_limit() {
     let expand = |axes: &[&str]| -> Result<Vec<String>, String> {
-        let axes: Vec<Axis> = axes.iter().map(|axis| axis.parse()).collect::<Result<_, _>>()?;
+        let axes: Vec<Axis> = axes
+            .iter()
+            .map(|axis| axis.parse())
+            .collect::<Result<_, OverrideError>>()
+            .map_err(|error| error.to_string())?;
         let all = combinations(&axes).map_err(|error| error.to_string())?;
         Ok(all.iter().map(|values| values.iter().map(Override::to_string).collect::<Vec<_>>().join(" ")).collect())
     };

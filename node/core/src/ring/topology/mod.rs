@@ -437,11 +437,6 @@ impl Topology {
         self.held().replicas(key).iter().filter(|node| !self.replaced.contains(node)).copied().collect()
     }
 
-    /// Returns whether `node` is one of the [`Topology::heirs`] of `key`.
-    pub fn will_take(&self, node: NodeId, key: &Key) -> bool {
-        self.held().is_replica(node, key) && !self.replaced.contains(&node)
-    }
-
     /// Returns the members that may hold hints for `node`: all other present members that are not
     /// being replaced.
     pub fn keepers(&self, node: NodeId) -> BTreeSet<NodeId> {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use futures::future::join_all;
 use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
+use hearsay_faults::ActionError;
 use hearsay_faults::{Endpoint, Pair};
 use hearsay_plan::steps::{Operation, is_read};
 use hearsay_plan::topology_at;
@@ -210,7 +211,7 @@ async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
     let keys: SortedSet<&str> = step_keys.into_iter().chain(of_workload.iter().flatten().map(String::as_str)).collect();
     let keys = &Vec::from_iter(keys);
     let read = |node: NodeId| async move {
-        environment.read_copies(node, keys).await.map_err(|reason| Difference::Unreadable { node, reason })
+        environment.read_copies(node, keys).await.map_err(|ActionError(reason)| Difference::Unreadable { node, reason })
     };
     let copies: Vec<Copies> = join_all(nodes.iter().copied().map(read)).await.into_iter().collect::<Result<_, _>>()?;
     match keys.first() {
@@ -271,7 +272,7 @@ async fn scan(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
     let is_collected = tombstones_collected(plan, environment.now());
     let mut by_key: SortedMap<_, SortedMap<NodeId, String>> = SortedMap::new();
     for (node, entries) in probe.scans(nodes.iter().copied(), kind).await {
-        let entries = entries.map_err(|reason| Difference::Unreadable { node, reason })?;
+        let entries = entries.map_err(|ActionError(reason)| Difference::Unreadable { node, reason })?;
         for entry in entries.into_iter().filter(|entry| !is_collected || entry.value.is_some()) {
             let text = format_entry(&entry);
             by_key.entry(entry.key).or_default().insert(node, text);

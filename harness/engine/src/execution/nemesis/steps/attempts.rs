@@ -81,7 +81,13 @@ impl<'a> Sender<'a> {
         if !is_doubtful || environment.primitives().nodes_tell() || probe.injector.disrupts_connections() {
             return None;
         }
-        environment.primitives().reach(node).await.err().filter(|reason| reason.starts_with(CANNOT_CONNECT))
+        environment
+            .primitives()
+            .reach(node)
+            .await
+            .err()
+            .map(|error| error.0)
+            .filter(|reason| reason.starts_with(CANNOT_CONNECT))
     }
 
     /// Sends an operation. A connection from before a fault must not decide its outcome, unless a fault on connections
@@ -194,7 +200,12 @@ impl<'a> Sender<'a> {
         {
             let entry = probe.local_entry(node, key).await.map_err(|error| error.to_string())?;
             let values = Vec::from_iter(entry.and_then(|entry| entry.value).iter().flat_map(siblings));
-            return values.iter().map(decode_value).collect::<Result<_, _>>().map(register);
+            return values
+                .iter()
+                .map(decode_value)
+                .collect::<Result<_, _>>()
+                .map(register)
+                .map_err(|error| error.to_string());
         }
 
         let topic = key.map_or(Topic::Views, |_| Topic::Replicas);
