@@ -6,23 +6,16 @@
 //! - [`svg`] has the frame, colors and shapes that all diagrams use.
 
 pub mod durations;
-mod key_order;
 pub mod parallel;
 mod plural;
 mod shell;
 pub mod sizes;
-mod sort;
-mod sorted_map;
-mod sorted_set;
 pub mod suggest;
 pub mod svg;
 mod vectors;
 
 pub use plural::counted;
 pub use shell::shell_quoted;
-pub use sort::OrderBy;
-pub use sorted_map::SortedMap;
-pub use sorted_set::SortedSet;
 pub use vectors::{is_any_less, raise_each};
 
 /// The number of nanoseconds in a millisecond.

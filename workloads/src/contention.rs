@@ -99,7 +99,7 @@ impl KeyPool {
 
         // A key retires at the write that would exceed its limit, so clients can read its last write.
         if is_write && self.writes_max > 0 && state.writes == self.writes_max {
-            state.exhausted = state.exhausted + 1;
+            state.exhausted += 1;
             state.writes = 0;
         }
         state.writes += u64::from(is_write);

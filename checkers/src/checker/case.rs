@@ -1,8 +1,8 @@
 //! The input of a checker: a history, and the observations that were made around it.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
-use hearsay_support::SortedSet;
 use serde::{Deserialize, Serialize};
 
 use crate::history::event::{History, Operation, ProcessId};
@@ -248,7 +248,7 @@ impl Registers {
         // A process that continues after an indeterminate operation starts a new session.
         let unit = if self.clock == Clock::Positions { NANOS_PER_POSITION } else { 1 };
         let mut process_of = vec![None; self.sessions as usize];
-        let mut used_processes = SortedSet::new();
+        let mut used_processes = BTreeSet::new();
         let operations = self.ops.iter().map(|op| {
             let process = *process_of[op.session as usize].get_or_insert_with(|| {
                 if used_processes.insert(op.process) {

@@ -4,8 +4,9 @@
 //! definitely holds. The *loose* bound assumes at most the true order, so a violation under it is
 //! definite.
 
-use hearsay_support::SortedMap;
 pub(crate) use hearsay_support::durations::format_duration;
+
+use std::collections::BTreeMap;
 
 use super::case::Case;
 use crate::history::event::{History, ProcessId};
@@ -100,7 +101,7 @@ pub(crate) fn with_bound(case: &Case, bound: Bound, clock_error: u64) -> Case {
 
 /// Applies a [`Bound`] to a [`History`] by delaying each completion by the clock error.
 fn widen_history(history: &mut History, bound: Bound, clock_error: u64) {
-    let mut next_invocations = SortedMap::new();
+    let mut next_invocations = BTreeMap::new();
     for (at, operation) in history.operations.iter_mut().enumerate().rev() {
         let end = operation.completed.map(|completed| completed.saturating_add(clock_error));
         let process = operation.process;

@@ -6,7 +6,7 @@
 //!
 //! A run needs none of this, because it has a phase for its final reads.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::read_results::{is_final_read, is_read};
 use crate::history::recording::datum::Text;
@@ -90,7 +90,7 @@ pub(crate) fn classify(reads: &[Attempt<'_>], last_change: LastChange) -> Vec<Fi
     let mut all: Vec<Finality> = reads.iter().enumerate().map(by_time).collect();
 
     // For each reader that was asked later, this records whether it responded.
-    let mut later: SortedMap<(bool, Option<&Text>, Option<&Process>), bool> = SortedMap::new();
+    let mut later: BTreeMap<(bool, Option<&Text>, Option<&Process>), bool> = BTreeMap::new();
     for (read, finality) in reads.iter().zip(&mut all).rev() {
         let process = &read.operation.process;
         let is_anonymous = read.node.is_none() && *process == Process::Unnamed;

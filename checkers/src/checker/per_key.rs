@@ -6,7 +6,7 @@
 //! key has no acknowledged operation that the model constrains. It is counted but does not affect
 //! the verdict. Operations are ordered by their position in the recording, not by their timestamps.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::case::Case;
 use crate::history::recording::Recording;
@@ -83,7 +83,7 @@ pub(crate) fn check_each_key_filtered(
         return check(&operations, verdict);
     }
 
-    let mut keys: SortedMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = SortedMap::new();
+    let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
     for operation in operations {
         keys.entry(operation.key()).or_default().push(operation);
     }
@@ -211,7 +211,7 @@ pub(crate) fn ms_between(from: Option<u64>, to: Option<u64>) -> Option<f64> {
 
 /// Records the median, 99th percentile and maximum of latencies in milliseconds as evidence.
 pub(crate) fn record_distribution(verdict: &mut Verdict, name: &str, mut latencies: Vec<f64>) {
-    latencies.order_by(f64::total_cmp);
+    latencies.sort_by(f64::total_cmp);
     for (percent, suffix) in [(50, "p50_ms"), (99, "p99_ms"), (100, "max_ms")] {
         let rank = (latencies.len() * percent).div_ceil(100).max(1);
         if let Some(latency) = latencies.get(rank - 1) {

@@ -4,7 +4,7 @@
 //! written values are collections themselves (`:write [1 2]`, `:read [1 2]`), it is a register. All
 //! reads are examined, except those that return nil or an empty collection.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
@@ -44,7 +44,7 @@ pub(crate) fn collects_writes(recording: &Recording) -> bool {
     if results(recording).next().is_none() || results(recording).any(|value| value.items().is_none()) {
         return false;
     }
-    let of_kind = |kind| -> SortedSet<&Datum> {
+    let of_kind = |kind| -> BTreeSet<&Datum> {
         let written = recording.client_records().filter(|record| is_write(&record.f) && record.kind == kind);
         written.map(|record| &record.value).filter(|value| !value.is_nil()).collect()
     };

@@ -9,9 +9,8 @@
 //! [`crate::selection::preparation`] runs it on the operations that fit, and
 //! [`crate::selection::unrecognized`] decides what that verdict says about the complete history.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-
-use hearsay_support::{SortedMap, SortedSet};
 
 use super::shape::{Shape, is_composite};
 use crate::history::event::{EventType, Outcome};
@@ -102,7 +101,7 @@ impl Vocabulary {
     /// Returns the operations that do not fit, in their original order.
     pub(crate) fn mismatches<'r>(&self, operations: &[RecordedOperation<'r>]) -> Vec<Mismatch<'r>> {
         let problems = operations.iter().enumerate().filter_map(|(at, operation)| Some((at, self.problem(operation)?)));
-        let mut problems: SortedMap<usize, Problem> = problems.collect();
+        let mut problems: BTreeMap<usize, Problem> = problems.collect();
         accept_constants(operations, &mut problems);
         for (at, clause) in (self.conflicts)(operations) {
             problems.entry(at).or_insert(Problem::Conflict(clause));
@@ -141,13 +140,13 @@ pub(crate) fn has_invocation(operation: &RecordedOperation<'_>) -> bool {
 
 /// Removes the problems of values that carry no information because they never vary: a placeholder
 /// that every read passes, such as `0`, and a status that every write returns, such as `200`.
-fn accept_constants(operations: &[RecordedOperation<'_>], problems: &mut SortedMap<usize, Problem>) {
+fn accept_constants(operations: &[RecordedOperation<'_>], problems: &mut BTreeMap<usize, Problem>) {
     let candidates = problems.iter().filter_map(|(at, problem)| match problem {
         Problem::Argument(Shape::Nothing) => Some((operations[*at].f(), true)),
         Problem::Result(Shape::Acknowledgement) => Some((operations[*at].f(), false)),
         _ => None,
     });
-    for (f, is_argument) in candidates.collect::<SortedSet<_>>() {
+    for (f, is_argument) in candidates.collect::<BTreeSet<_>>() {
         let calls = operations.iter().filter(|operation| operation.f() == f);
         let calls: Vec<_> = calls.filter(|call| call.is_ok()).collect();
         if if is_argument { is_placeholder(&calls) } else { is_status(&calls) } {
@@ -239,7 +238,7 @@ pub(crate) fn without_operations<'r>(
 ) -> Recording {
     let records =
         operations.into_iter().flat_map(|operation| operation.completion.into_iter().chain([operation.invocation]));
-    let removed: SortedSet<*const Record> = records.map(std::ptr::from_ref).collect();
+    let removed: BTreeSet<*const Record> = records.map(std::ptr::from_ref).collect();
     recording.only(|record| !removed.contains(&std::ptr::from_ref(record)))
 }
 

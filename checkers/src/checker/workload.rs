@@ -1,8 +1,7 @@
 //! A summary of a recording, from which each model decides whether it applies.
 
 use std::cell::OnceCell;
-
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::per_key::function_names;
 use super::read_results::{self, is_read, is_write, results};
@@ -101,11 +100,11 @@ pub(crate) fn has_repeated_operation(recording: &Recording, f: &str) -> bool {
 /// checked against the isolation levels, and so is a history in which a read returns a value that
 /// no write can have stored.
 pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
-    let mut groups: SortedMap<(Option<&Datum>, &Datum), SortedSet<&Datum>> = SortedMap::new();
-    let mut invoked = SortedSet::new();
-    let mut acknowledged = SortedSet::new();
-    let mut failed = SortedSet::new();
-    let mut read = SortedSet::new();
+    let mut groups: BTreeMap<(Option<&Datum>, &Datum), BTreeSet<&Datum>> = BTreeMap::new();
+    let mut invoked = BTreeSet::new();
+    let mut acknowledged = BTreeSet::new();
+    let mut failed = BTreeSet::new();
+    let mut read = BTreeSet::new();
     let one = Datum::Int(1);
 
     for record in workload.recording.client_records() {
@@ -130,7 +129,7 @@ pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
             continue;
         }
 
-        let group: SortedSet<&Datum> = all.iter().map(|(_, key, _)| *key).collect();
+        let group: BTreeSet<&Datum> = all.iter().map(|(_, key, _)| *key).collect();
         for (f, key, value) in all {
             let key = (record.key.as_ref(), key);
             if f != "r"

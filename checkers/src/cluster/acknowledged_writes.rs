@@ -11,7 +11,7 @@
 //! Under last-write-wins, concurrent acknowledged writes overwrite each other. They are counted but
 //! are not violations.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::facts::Facts;
 use super::final_state::{FinalKey, LostChange, final_keys, final_reads_start, find_lost_changes};
@@ -79,7 +79,7 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
         .filter(|operation| final_reads_start.is_some_and(|from| operation.invoked >= from))
         .collect();
     verdict.count("final_reads", final_reads.len() as u64);
-    let mut final_reads_by_key: SortedMap<&str, Vec<&Operation>> = SortedMap::new();
+    let mut final_reads_by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for read in &final_reads {
         final_reads_by_key.entry(&read.key).or_default().push(read);
     }
@@ -136,7 +136,7 @@ fn check_keys(
     case: &Case,
     options: &CheckOptions,
     facts: &Facts<'_>,
-    final_reads_by_key: &SortedMap<&str, Vec<&Operation>>,
+    final_reads_by_key: &BTreeMap<&str, Vec<&Operation>>,
     writes: u64,
     deletes: u64,
     mut verdict: Verdict,

@@ -6,7 +6,7 @@
 //! [`crate::AvailabilityBounds`]. A phase with too few operations is skipped, and the verdict is
 //! unknown if every phase is skipped.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::checker::case::{Case, Phase};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing};
@@ -38,8 +38,8 @@ pub fn check(case: &Case, options: &CheckOptions, prevented: &[u64]) -> Verdict 
     let mut verdict = Verdict::new(CHECKER.name);
     let operations = &collect_operations(case);
     let mut total = Stats::default();
-    let mut by_phase: SortedMap<&str, Stats> = SortedMap::new();
-    let mut by_node_or_function: SortedMap<(&str, &str), Stats> = SortedMap::new();
+    let mut by_phase: BTreeMap<&str, Stats> = BTreeMap::new();
+    let mut by_node_or_function: BTreeMap<(&str, &str), Stats> = BTreeMap::new();
     for operation in operations {
         total.add(operation);
         if let Some(phase) = phase_of(&case.phases, operation.invoked) {

@@ -7,9 +7,7 @@
 //! must return its value. Replicas that differ violate liveness. A wrong value violates safety and
 //! takes precedence.
 
-use std::collections::BTreeSet;
-
-use hearsay_support::SortedMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, node_number};
 use super::final_state::{
@@ -70,7 +68,7 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
     }
 
     let has_siblings = siblings::are_listed(state, options) && !case.history.has_collections;
-    let mut wrong_siblings = SortedMap::new();
+    let mut wrong_siblings = BTreeMap::new();
     if has_siblings {
         verdict.assumptions = vec![siblings::ASSUMPTION.to_owned()];
         let (wrong, _) = siblings::find_wrong_siblings(&case.history, state, facts, false);
@@ -205,7 +203,7 @@ fn find_impossible_tombstone(key: &FinalKey<'_>, facts: &Facts<'_>) -> Option<Wr
 fn find_repairs<'a>(case: &'a Case, state: &FinalState, facts: &'a Facts<'a>) -> Repairs<'a> {
     let mut repairs = Repairs::new(&case.history, facts);
     let seen = final_reads_start(case).unwrap_or(u64::MAX);
-    let stored: SortedMap<&String, &FinalEntry> = state.entries.iter().map(|entry| (&entry.key, entry)).collect();
+    let stored: BTreeMap<&String, &FinalEntry> = state.entries.iter().map(|entry| (&entry.key, entry)).collect();
     for (key, owners) in &facts.owners {
         let values = stored.get(key).map(|entry| values(entry)).unwrap_or_default();
         let is_source = |change: &Operation| {

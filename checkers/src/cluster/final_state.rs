@@ -5,7 +5,7 @@
 //! [replaced](super::write_order) every stored value. These rules apply to the scans of Hearsay's
 //! nodes and to the polls of a subject.
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::write_order::{Proof, Source, WriteOrder};
 use crate::checker::case::{Case, FinalEntry};
@@ -29,7 +29,7 @@ pub(crate) struct FinalKey<'c> {
 
 /// Returns every key of the history or the final state, in sorted order.
 pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) -> Vec<FinalKey<'c>> {
-    let mut keys: SortedMap<&str, FinalKey<'c>> = SortedMap::new();
+    let mut keys: BTreeMap<&str, FinalKey<'c>> = BTreeMap::new();
     for history in histories {
         keys.insert(history.key, FinalKey { key: history.key, history: Some(history), entries: Vec::new() });
     }
@@ -39,7 +39,7 @@ pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) ->
     }
     let mut keys: Vec<FinalKey<'c>> = keys.into_values().collect();
     for key in &mut keys {
-        key.entries.order_by(|a, b| a.node.cmp(&b.node));
+        key.entries.sort_by(|a, b| a.node.cmp(&b.node));
     }
     keys
 }
@@ -47,7 +47,7 @@ pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) ->
 impl FinalKey<'_> {
     /// Describes which nodes hold which value, such as `n1 and n2 hold 7, n3 holds a tombstone`.
     pub(crate) fn describe_holders(&self) -> String {
-        let mut by_value: SortedMap<(Option<u64>, Option<&str>), Vec<&str>> = SortedMap::new();
+        let mut by_value: BTreeMap<(Option<u64>, Option<&str>), Vec<&str>> = BTreeMap::new();
         for entry in &self.entries {
             by_value.entry((entry.value, entry.content.as_deref())).or_default().push(&entry.node);
         }
@@ -123,7 +123,7 @@ pub(crate) fn find_lost_changes(key: &KeyHistory<'_>, stored: &[Option<u64>], or
     let mut acknowledged: Vec<(u32, u64)> =
         writes.chain(deletes).filter(|(change, _)| key.operation(*change).acknowledged().is_some()).collect();
     // Positions are in the order of invocation.
-    acknowledged.order_by_key(|(change, _)| std::cmp::Reverse(*change));
+    acknowledged.sort_by_key(|(change, _)| std::cmp::Reverse(*change));
     let latest_start = acknowledged.iter().map(|(change, _)| key.operation(*change).invoked).max().unwrap_or_default();
 
     let sources: Option<Vec<_>> = stored.iter().rev().map(|value| order.sources(key, &visibility, *value)).collect();
@@ -208,7 +208,7 @@ pub(crate) fn find_differing_read(
     };
 
     let read = finals.iter().map(|read| key.operation(*read)).find(|read| {
-        let (known, new): (SortedSet<u64>, SortedSet<u64>) =
+        let (known, new): (BTreeSet<u64>, BTreeSet<u64>) =
             values_read(read).iter().partition(|value| agreed.contains(value));
         let lacks_value = known.len() < agreed.len() && (lists_siblings || known.is_empty());
         if new.is_empty() {

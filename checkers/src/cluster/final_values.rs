@@ -4,7 +4,7 @@
 //! A mark declares that the system has settled, so no final read may return a value that an
 //! acknowledged change replaced. Values may repeat. `convergence` also compares the reads.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::acknowledged_writes;
 use crate::checker::case::Case;
@@ -82,7 +82,7 @@ fn check(case: &Case, options: &CheckOptions, must_agree: bool) -> Verdict {
 }
 
 fn check_key(operations: &[RecordedOperation<'_>], real_time: bool, must_agree: bool, mut verdict: Verdict) -> Verdict {
-    let mut values: SortedMap<&Datum, Uses<'_>> = SortedMap::new();
+    let mut values: BTreeMap<&Datum, Uses<'_>> = BTreeMap::new();
     for op in operations {
         match (stored(op), op.outcome) {
             (Some(value), Outcome::Fail) => values.entry(value).or_default().has_failed_source = true,
@@ -105,7 +105,7 @@ fn check_key(operations: &[RecordedOperation<'_>], real_time: bool, must_agree: 
     let reads: Vec<_> = attempts.iter().copied().filter(|read| read.is_ok() && Some(read.began) > settled).collect();
     verdict.count("final_reads", reads.len() as u64);
 
-    let results: SortedMap<&Datum, Operation<'_>> = reads.iter().map(|read| (read.value(), *read)).collect();
+    let results: BTreeMap<&Datum, Operation<'_>> = reads.iter().map(|read| (read.value(), *read)).collect();
     for (value, read) in &results {
         let uses = &values[value];
         if let Some(last) = last.filter(|last| uses.sources.is_empty() || (real_time && !uses.may_outlast(last))) {
@@ -136,7 +136,7 @@ fn check_key(operations: &[RecordedOperation<'_>], real_time: bool, must_agree: 
     }
 
     let reader = |read: &Operation<'_>| final_reads::node(read).cloned().ok_or_else(|| read.process().clone());
-    let readers: SortedSet<_> = reads.iter().map(reader).collect();
+    let readers: BTreeSet<_> = reads.iter().map(reader).collect();
     let unanswered = attempts.iter().find(|read| !readers.contains(&reader(read)) && (must_agree || read.is_ok()));
     if last.is_none() && (!must_agree || attempts.is_empty()) {
         verdict.count(per_key::IDLE_KEYS, 1);

@@ -4,9 +4,7 @@
 //! the key in between. A later write would have replaced the value, and a read may repair it. If a
 //! restart can explain the arrival, the key shows only that a node *catches up* when it starts.
 
-use std::collections::BTreeMap;
-
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, Outage, node_number};
 use crate::history::event::{Function, History, Operation, Outcome};
@@ -32,12 +30,12 @@ pub(crate) struct Repairs<'a> {
     facts: &'a Facts<'a>,
     /// For each key, the operations that may have reached a replica, in the order of invocation. Each
     /// has the time by which it and all earlier ones had ended.
-    uses: SortedMap<&'a str, Vec<(&'a Operation, u64)>>,
+    uses: BTreeMap<&'a str, Vec<(&'a Operation, u64)>>,
     /// The end of the last scan of each prefix.
-    scans: SortedMap<&'a str, u64>,
-    keys: SortedSet<&'a str>,
-    deleted_keys: SortedSet<&'a str>,
-    caught_up_keys: SortedSet<&'a str>,
+    scans: BTreeMap<&'a str, u64>,
+    keys: BTreeSet<&'a str>,
+    deleted_keys: BTreeSet<&'a str>,
+    caught_up_keys: BTreeSet<&'a str>,
 }
 
 impl<'a> Repairs<'a> {
@@ -162,7 +160,7 @@ impl<'a> Repairs<'a> {
         evidence.insert("keys_caught_up".to_owned(), self.caught_up_keys.len() as f64);
         evidence.insert("deletes_repaired".to_owned(), self.deleted_keys.len() as f64);
 
-        let keys = |keys: &SortedSet<&str>| counted(keys.len() as u64, "key");
+        let keys = |keys: &BTreeSet<&str>| counted(keys.len() as u64, "key");
         match (self.keys.is_empty(), self.caught_up_keys.is_empty()) {
             (true, true) => String::new(),
             (true, false) => format!(" Restarted nodes caught up on {}.", keys(&self.caught_up_keys)),

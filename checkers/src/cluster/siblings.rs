@@ -7,7 +7,7 @@
 //! The client of a subject may keep a larger context, so its change may also replace any value that it has
 //! read or written before.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::Facts;
 use crate::checker::case::{FinalEntry, FinalState};
@@ -19,7 +19,7 @@ pub(crate) const ASSUMPTION: &str = "A write replaces only the siblings that its
 
 /// Returns the sorted siblings of an entry, or `None` if it is not a register with siblings.
 pub(super) fn siblings(entry: &FinalEntry) -> Option<Vec<u64>> {
-    let values = SortedSet::from_iter(parse(entry.content.as_deref())?);
+    let values = BTreeSet::from_iter(parse(entry.content.as_deref())?);
     Some(values.into_iter().collect())
 }
 
@@ -42,19 +42,19 @@ struct KeyChanges<'h> {
     /// The changes that did not fail, each with the read that gave it its context.
     changes: Vec<(&'h Operation, Option<&'h Operation>)>,
     /// The latest successful read or attempted change of each client.
-    latest: SortedMap<u64, &'h Operation>,
+    latest: BTreeMap<u64, &'h Operation>,
     /// The earliest completion of a read of each value.
-    first_reads: SortedMap<u64, u64>,
+    first_reads: BTreeMap<u64, u64>,
     /// A change may have replaced any value that was read by this time.
     read_by: Option<u64>,
     /// A change may have replaced any value whose write began by this time.
     written_by: Option<u64>,
     /// The values that each client has read or written since its latest change, if clients manage the contexts.
-    seen: SortedMap<u64, Vec<u64>>,
+    seen: BTreeMap<u64, Vec<u64>>,
     /// The values that a client had seen before one of its changes.
-    seen_before_change: SortedSet<u64>,
+    seen_before_change: BTreeSet<u64>,
     /// The clients whose latest read was unanswered. A late reply may have given them any context.
-    unanswered: SortedSet<u64>,
+    unanswered: BTreeSet<u64>,
 }
 
 impl KeyChanges<'_> {
@@ -69,9 +69,9 @@ impl KeyChanges<'_> {
     }
 }
 
-fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> SortedMap<&'h str, KeyChanges<'h>> {
-    let mut keys = SortedMap::<&str, KeyChanges<'_>>::new();
-    let mut scans = SortedMap::new();
+fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> BTreeMap<&'h str, KeyChanges<'h>> {
+    let mut keys = BTreeMap::<&str, KeyChanges<'_>>::new();
+    let mut scans = BTreeMap::new();
     for operation in &history.operations {
         let process = operation.process.0;
         let client = facts.client_slots.and_then(|slots| process.checked_rem(slots)).unwrap_or(process);
@@ -161,8 +161,8 @@ pub(crate) fn find_wrong_siblings<'h>(
     facts: &Facts<'_>,
     only_acknowledged: bool,
 ) -> (Vec<WrongSibling<'h>>, SiblingCounts) {
-    let mut holders = SortedMap::<(&str, u64), SortedSet<&str>>::new();
-    let nobody = SortedSet::new();
+    let mut holders = BTreeMap::<(&str, u64), BTreeSet<&str>>::new();
+    let nobody = BTreeSet::new();
     for entry in &state.entries {
         for value in siblings(entry).into_iter().flatten() {
             holders.entry((&entry.key, value)).or_default().insert(&entry.node);
@@ -172,10 +172,10 @@ pub(crate) fn find_wrong_siblings<'h>(
     let mut wrong = Vec::new();
     let mut counts = SiblingCounts::default();
     for (key, known) in changes_by_key(history, facts) {
-        let mut maybe_replaced = SortedSet::new();
-        let mut replaced = SortedMap::new();
+        let mut maybe_replaced = BTreeSet::new();
+        let mut replaced = BTreeMap::new();
         let holders = |change: &Operation| change.value.and_then(|value| holders.get(&(key, value))).unwrap_or(&nobody);
-        let mut final_writes = SortedSet::new();
+        let mut final_writes = BTreeSet::new();
         let last_start = |f: Function| {
             let mut changes = known.changes.iter().map(|(change, _)| change);
             changes.rfind(|change| change.f == f && change.outcome == Outcome::Ok).map(|change| change.invoked)

@@ -2,8 +2,6 @@
 //!
 //! Real time, versions and polls can each prove that. Other changes are concurrent, and either may win.
 
-use hearsay_support::OrderBy;
-
 use super::facts::Facts;
 use crate::checker::case::FinalEntry;
 use crate::history::by_key::{KeyHistory, Origin};
@@ -93,7 +91,7 @@ impl<'a> WriteOrder<'a> {
             version: version(change).or(indeterminate),
         });
         let mut deletes: Vec<_> = deletes.collect();
-        deletes.order_by_key(|delete| std::cmp::Reverse(delete.visible_at));
+        deletes.sort_by_key(|delete| std::cmp::Reverse(delete.visible_at));
         Some(deletes)
     }
 

@@ -10,8 +10,7 @@
 //! compare, or if a balance is not an integer.
 
 use std::borrow::Cow;
-
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checker::case::Case;
 use crate::checker::read_results::{is_read, is_write, results};
@@ -68,7 +67,7 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
     if !operations.iter().any(names_accounts) {
         return Vec::new();
     }
-    let mut accounts: SortedMap<Option<&Datum>, &Datum> = SortedMap::new();
+    let mut accounts: BTreeMap<Option<&Datum>, &Datum> = BTreeMap::new();
     let reads = operations
         .iter()
         .enumerate()
@@ -140,7 +139,7 @@ pub(crate) fn balances(value: &Datum) -> Option<Balances<'_>> {
     } else {
         items.iter().map(row).collect::<Option<_>>()?
     };
-    all.order_by(Ord::cmp);
+    all.sort_by(Ord::cmp);
     Some(Cow::Owned(all))
 }
 
@@ -321,11 +320,11 @@ fn parse_reads<'o, 'r>(
 }
 
 /// Returns the accounts that transfers name, and whether every transfer names its accounts.
-fn transfer_accounts(operations: &[RecordedOperation<'_>]) -> (SortedSet<String>, bool) {
+fn transfer_accounts(operations: &[RecordedOperation<'_>]) -> (BTreeSet<String>, bool) {
     let transfers =
         || operations.iter().filter(|transfer| transfer.f() == "transfer" && transfer.outcome != Outcome::Fail);
     let named = transfers().flat_map(|transfer| [transfer.argument(), transfer.value()]).filter_map(parties).flatten();
-    let named: SortedSet<String> = named.collect::<SortedSet<_>>().into_iter().map(account_name).collect();
+    let named: BTreeSet<String> = named.collect::<BTreeSet<_>>().into_iter().map(account_name).collect();
     // If a transfer does not name its accounts, it may have opened any account.
     let names_all =
         transfers().all(|transfer| parties(transfer.argument()).or_else(|| parties(transfer.value())).is_some());

@@ -3,7 +3,7 @@
 //! No two successful `generate` operations may return the same ID. The verdict is unknown if fewer
 //! than two succeeded.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;
@@ -40,8 +40,8 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     let generates = || operations.iter().filter(|operation| operation.f() == "generate");
     // `first` maps each ID to the first operation that returned it, and `again` maps it to the
     // later ones.
-    let mut first: SortedMap<&Datum, &RecordedOperation<'_>> = SortedMap::new();
-    let mut again: SortedMap<&Datum, Vec<&RecordedOperation<'_>>> = SortedMap::new();
+    let mut first: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    let mut again: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
     for operation in generates().filter(|operation| operation.is_ok()) {
         if let Some(before) = first.insert(operation.value(), operation) {
             first.insert(operation.value(), before);

@@ -4,7 +4,7 @@
 //! Each balance must lie within the bounds that the indeterminate transfers allow. Finding the subset
 //! is NP-hard, so that search has a budget. If the budget runs out, only the bounds apply.
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::read_results::is_read;
@@ -41,14 +41,14 @@ struct Account {
 #[derive(Default)]
 struct Ledger {
     /// The index of each account, by its name.
-    indices: SortedMap<String, usize>,
+    indices: BTreeMap<String, usize>,
     accounts: Vec<Account>,
     indeterminate: Vec<Transfer>,
 }
 
 /// Returns a loss for each bank that has an impossible final read.
 pub(super) fn find_losses(operations: &[RecordedOperation<'_>], final_reads: &[&RecordedOperation<'_>]) -> Vec<Loss> {
-    let mut banks: SortedMap<Option<&Datum>, (Vec<_>, SortedMap<_, _>)> = SortedMap::new();
+    let mut banks: BTreeMap<Option<&Datum>, (Vec<_>, BTreeMap<_, _>)> = BTreeMap::new();
     for transfer in operations.iter().filter(|operation| operation.f() == "transfer") {
         banks.entry(transfer.key()).or_default().0.push(transfer);
     }
@@ -95,7 +95,7 @@ impl Ledger {
         }
 
         // The search settles one account after another, which keeps its states few.
-        ledger.indeterminate.order_by_key(|transfer| (transfer.from.min(transfer.to), transfer.from.max(transfer.to)));
+        ledger.indeterminate.sort_by_key(|transfer| (transfer.from.min(transfer.to), transfer.from.max(transfer.to)));
         Some(ledger)
     }
 
@@ -142,7 +142,7 @@ impl Ledger {
     fn may_have_subset(&self) -> bool {
         // A state has, for each account, the amount that the remaining transfers must still add.
         let unexplained: Vec<i128> = self.accounts.iter().map(|account| account.read - account.acknowledged).collect();
-        let mut states = SortedSet::from_iter([unexplained]);
+        let mut states = BTreeSet::from_iter([unexplained]);
         let mut remaining = self.accounts.clone();
         let mut cost = 0;
 

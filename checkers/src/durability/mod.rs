@@ -9,8 +9,6 @@ mod balances;
 mod streams;
 mod transactions;
 
-use hearsay_support::OrderBy;
-
 use crate::checker::case::Case;
 use crate::checker::per_key::operation_label;
 use crate::history::event::OpIndex;
@@ -60,7 +58,7 @@ pub fn lost_writes(case: &Case) -> Option<Verdict> {
     losses.extend(balances::find_losses(&operations, &final_reads));
     losses.extend(streams::find_lost_messages(&operations, from));
     losses.extend(streams::find_lost_events(&operations, &final_reads));
-    losses.order_by_key(|loss| loss.is_recoverable);
+    losses.sort_by_key(|loss| loss.is_recoverable);
     let first = losses.first()?;
 
     let mut verdict = Verdict::new("lost-writes");

@@ -3,7 +3,7 @@
 //! The `log` and `watch` models are satisfied once a client has seen a change. A system that loses
 //! the change afterwards shows that only to the final readers, which start from the beginning.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::per_key::operation_label;
@@ -29,7 +29,7 @@ fn polled(poll: Operation<'_>) -> impl Iterator<Item = (&Datum, &Datum)> {
 /// Returns the polls from the time `from` on, for each node whose consumer reached the end of the logs.
 /// A consumer has reached the end unless one of its last polls failed after its last message.
 pub(super) fn complete_polls<'a>(operations: &'a [RecordedOperation<'a>], from: u64) -> Vec<Vec<Operation<'a>>> {
-    let mut polls_by_node: SortedMap<_, Vec<Operation<'_>>> = SortedMap::new();
+    let mut polls_by_node: BTreeMap<_, Vec<Operation<'_>>> = BTreeMap::new();
     for poll in operations.iter().filter(|operation| operation.f() == "poll" && operation.invoked_at() >= Some(from)) {
         polls_by_node.entry(poll.invocation.node.as_deref()).or_default().push(poll);
     }
@@ -47,10 +47,10 @@ pub(super) fn find_lost_messages(operations: &[RecordedOperation<'_>], from: u64
     let mut consumers = Vec::new();
     for polls in complete_polls(operations, from) {
         let messages = polls.iter().flat_map(|poll| polled(poll)).map(|(key, message)| (key.as_name(), message));
-        consumers.push((polls[polls.len() - 1], messages.collect::<SortedSet<_>>()));
+        consumers.push((polls[polls.len() - 1], messages.collect::<BTreeSet<_>>()));
     }
 
-    let mut losses: SortedMap<&Datum, Loss> = SortedMap::new();
+    let mut losses: BTreeMap<&Datum, Loss> = BTreeMap::new();
     for send in operations.iter().filter(|operation| operation.f() == "send" && operation.is_ok()) {
         let Some([_, key, message]) = send.argument().items().and_then(|steps| steps.first()?.items()) else {
             continue;
@@ -79,7 +79,7 @@ pub(super) fn find_lost_messages(operations: &[RecordedOperation<'_>], from: u64
 
 /// Returns a loss for each key that must have a value, but whose final watch saw no event.
 pub(super) fn find_lost_events(operations: &[RecordedOperation<'_>], final_reads: &[Operation<'_>]) -> Vec<Loss> {
-    let mut watches: SortedMap<_, SortedMap<_, Operation<'_>>> = SortedMap::new();
+    let mut watches: BTreeMap<_, BTreeMap<_, Operation<'_>>> = BTreeMap::new();
     for watch in final_reads.iter().filter(|operation| is_watch(operation.f())) {
         watches.entry(watch.key()).or_default().insert(watch.invocation.node.as_deref(), watch);
     }
@@ -88,8 +88,8 @@ pub(super) fn find_lost_events(operations: &[RecordedOperation<'_>], final_reads
     }
 
     // For each key, the acknowledged write that began last, and the latest end of a delete.
-    let mut last_writes = SortedMap::new();
-    let mut deleted_until = SortedMap::new();
+    let mut last_writes = BTreeMap::new();
+    let mut deleted_until = BTreeMap::new();
     for operation in operations {
         if operation.f() == "write" && operation.is_ok() {
             last_writes.insert(operation.key(), operation);
@@ -122,8 +122,8 @@ pub(super) fn find_lost_events(operations: &[RecordedOperation<'_>], final_reads
 /// Whether a first watch returned a write that preceded it. Otherwise the client may start its watches
 /// at the present, and an empty final watch shows nothing.
 fn replays_earlier_writes(operations: &[RecordedOperation<'_>]) -> bool {
-    let mut writes = SortedMap::new();
-    let mut watchers = SortedSet::new();
+    let mut writes = BTreeMap::new();
+    let mut watchers = BTreeSet::new();
     for operation in operations {
         if operation.f() == "write" {
             writes.insert(operation.argument(), operation);

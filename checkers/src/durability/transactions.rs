@@ -4,7 +4,7 @@
 //! and must not hold a value that a committed transaction saw or wrote and then replaced. Blind
 //! writes of different transactions may take effect in any order.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::per_key::{abbreviated_list, operation_label};
@@ -23,9 +23,9 @@ struct Key<'a> {
     appends: Vec<Access<'a>>,
     writes: Vec<Access<'a>>,
     /// For each value that was definitely replaced, the first committed write that replaced it.
-    replaced: SortedMap<&'a Datum, Access<'a>>,
+    replaced: BTreeMap<&'a Datum, Access<'a>>,
     /// The last final read at each node.
-    final_reads: SortedMap<Option<&'a str>, Access<'a>>,
+    final_reads: BTreeMap<Option<&'a str>, Access<'a>>,
 }
 
 fn micro_operations(value: &Datum) -> impl DoubleEndedIterator<Item = (Function, &Datum, &Datum)> {
@@ -34,7 +34,7 @@ fn micro_operations(value: &Datum) -> impl DoubleEndedIterator<Item = (Function,
 
 /// Returns a loss for each key whose final reads lack a committed write.
 pub(super) fn find_losses(operations: &[RecordedOperation<'_>], final_reads: &[&RecordedOperation<'_>]) -> Vec<Loss> {
-    let mut keys: SortedMap<(Option<&Datum>, &Datum), Key<'_>> = SortedMap::new();
+    let mut keys: BTreeMap<(Option<&Datum>, &Datum), Key<'_>> = BTreeMap::new();
     for read in final_reads {
         let reads = micro_operations(read.value()).take_while(|(function, ..)| matches!(function, Function::Read));
         for (_, name, value) in reads {
@@ -52,7 +52,7 @@ pub(super) fn find_losses(operations: &[RecordedOperation<'_>], final_reads: &[&
             }
         }
 
-        let mut last_writes: SortedMap<&Datum, &Datum> = SortedMap::new();
+        let mut last_writes: BTreeMap<&Datum, &Datum> = BTreeMap::new();
         for (function, name, value) in transaction.result().into_iter().flat_map(micro_operations).rev() {
             if matches!(function, Function::Write) {
                 last_writes.entry(name).or_insert(value);
@@ -78,9 +78,9 @@ impl<'a> Key<'a> {
     /// Finds the committed appends that a final read of the list lacks.
     fn lost_appends(&self, name: &Datum) -> Option<Loss> {
         // For the index of each lost append, the reads that lack it.
-        let mut lost: SortedMap<usize, Vec<&RecordedOperation<'_>>> = SortedMap::new();
+        let mut lost: BTreeMap<usize, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
         for (read, list) in self.final_reads.values() {
-            let present: SortedSet<&Datum> = list.items().unwrap_or_default().iter().collect();
+            let present: BTreeSet<&Datum> = list.items().unwrap_or_default().iter().collect();
             for (at, (append, element)) in self.appends.iter().enumerate() {
                 if is_acknowledged_before(append, read) && !present.contains(element) {
                     lost.entry(at).or_default().push(read);

@@ -28,8 +28,6 @@
 //!
 //! The lines of one process must be in order. Lines of different processes may be mixed freely.
 
-use hearsay_support::OrderBy;
-
 use super::import::options::ImportOptions;
 use super::import::read_recording;
 use crate::HistoryError;
@@ -202,7 +200,7 @@ pub fn history(text: &str) -> Result<History, NotationError> {
         events.push(((invocation.time, at * 2), invocation));
         events.extend(completion.map(|completion| ((completion.time, at * 2 + 1), completion)));
     }
-    events.order_by_key(|(order, _)| *order);
+    events.sort_by_key(|(order, _)| *order);
     let numbered = events.into_iter().enumerate();
     let events = numbered.map(|(index, (_, event))| Event { index: index as u64, ..event }).collect();
     Ok(History::from_events(events)?)

@@ -8,9 +8,7 @@
 //!
 //! `convergence` is stronger: all nodes, restarted or not, must end with the same messages.
 
-use std::collections::BTreeSet;
-
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::changes::{Change, Changes};
 use super::conclusion::{Conclusion, Findings, seconds};
@@ -22,7 +20,7 @@ use crate::util::text::counted;
 use crate::verdict::Verdict;
 
 /// The publishes of a history, by message.
-type Publishes<'a> = SortedMap<u64, &'a Change>;
+type Publishes<'a> = BTreeMap<u64, &'a Change>;
 
 fn publishes(changes: &Changes) -> Publishes<'_> {
     changes.all.iter().filter_map(|change| Some((change.value?, change))).collect()
@@ -250,6 +248,6 @@ pub fn has_converged(state: &State, changes: &Changes) -> bool {
 
 /// Counts the messages that a running node lacks although another has them, over all nodes.
 pub fn messages_missing(state: &State) -> usize {
-    let messages: SortedSet<_> = state.running().flat_map(|(_, node)| node.contents.keys()).collect();
+    let messages: BTreeSet<_> = state.running().flat_map(|(_, node)| node.contents.keys()).collect();
     state.running().map(|(_, node)| messages.len() - node.contents.len()).sum()
 }

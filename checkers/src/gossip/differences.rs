@@ -3,7 +3,7 @@
 //! The replicas of a busy key differ most of the time. Such a difference has an age only while one replica keeps the
 //! same value. Every write has its own value, so a replica cannot have changed and returned to it between two polls.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::membership::misjudged;
 use super::replicas::{describe, differ, replicas};
@@ -103,7 +103,7 @@ fn held_since(known: &NodeState, key: &str) -> Option<u64> {
     latest.new.as_ref().is_some_and(|values| !values.is_empty()).then_some(latest.seen)
 }
 
-fn known_keys(state: &State) -> SortedSet<&str> {
+fn known_keys(state: &State) -> BTreeSet<&str> {
     state.members().flat_map(|(_, known)| known.contents.keys()).filter_map(Item::key).collect()
 }
 
@@ -127,16 +127,16 @@ pub fn count_copies(state: &State) -> Option<usize> {
 pub struct Differences {
     has_views: bool,
     /// The time of the first answer that showed each difference.
-    open: SortedMap<Difference, u64>,
-    relapses: SortedMap<Difference, Relapses>,
-    rhythms: SortedMap<Node, Rhythm>,
+    open: BTreeMap<Difference, u64>,
+    relapses: BTreeMap<Difference, Relapses>,
+    rhythms: BTreeMap<Node, Rhythm>,
     /// The views that have been right since the latest fault, or `None` while a fault is active.
-    were_right: Option<SortedSet<Difference>>,
+    were_right: Option<BTreeSet<Difference>>,
     is_warmed_up: bool,
     /// The smallest number of replicas of a key in the warm-up, or 0 if it is unknown.
     copies: usize,
     /// The nodes that are or were members.
-    members: SortedSet<Node>,
+    members: BTreeSet<Node>,
 }
 
 impl Differences {
@@ -144,13 +144,13 @@ impl Differences {
     pub fn new(has_views: bool) -> Differences {
         Differences {
             has_views,
-            open: SortedMap::new(),
-            relapses: SortedMap::new(),
-            rhythms: SortedMap::new(),
+            open: BTreeMap::new(),
+            relapses: BTreeMap::new(),
+            rhythms: BTreeMap::new(),
             were_right: None,
             is_warmed_up: false,
             copies: 0,
-            members: SortedSet::new(),
+            members: BTreeSet::new(),
         }
     }
 
@@ -166,7 +166,7 @@ impl Differences {
                     self.end_warmup(state);
                 }
                 self.relapses.clear();
-                self.were_right = (self.is_warmed_up && faults.is_calm()).then(SortedSet::new);
+                self.were_right = (self.is_warmed_up && faults.is_calm()).then(BTreeSet::new);
                 if has_moved {
                     self.open.retain(|difference, _| !matches!(difference, Difference::View(node, _) if faults.outside.contains(node)));
                     // Only a former member may know the key of an open difference.
@@ -179,7 +179,7 @@ impl Differences {
             }
             Update::Answer { time, node, .. } if self.has_views => {
                 let Some((node, view)) = state.members().find(|(member, _)| member == node) else { return };
-                let wrong: SortedSet<Node> = misjudged(state, node, view).collect();
+                let wrong: BTreeSet<Node> = misjudged(state, node, view).collect();
                 self.skip_gap(node, *time);
                 for &peer in &state.setup.all {
                     self.set_view(Difference::View(node, peer), wrong.contains(&peer), *time);

@@ -7,8 +7,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_support::SortedMap;
-
 use super::conclusion::{Conclusion, Findings, seconds};
 use super::state::{NodeState, Setup, State};
 use super::update::{Item, Node, Update};
@@ -134,11 +132,11 @@ struct Measurement {
     /// Whether a failure ended unnoticed after `detect_within`.
     has_missed_long_failure: bool,
     /// The failures, by start time.
-    failures: SortedMap<u64, Failure>,
+    failures: BTreeMap<u64, Failure>,
     /// The latest time at which a fault justified a suspicion, by pair.
     disturbed: BTreeMap<Pair, u64>,
     /// The time at which each node was last asked for a view that it then returned.
-    asked: SortedMap<Node, u64>,
+    asked: BTreeMap<Node, u64>,
     /// The end of the latest fault and the nodes that have not had a correct view since, until all
     /// views are correct.
     recovering: Option<(u64, BTreeSet<Node>)>,
@@ -308,9 +306,9 @@ pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
         longest_noticed: 0,
         longest_unnoticed: 0,
         has_missed_long_failure: false,
-        failures: SortedMap::new(),
+        failures: BTreeMap::new(),
         disturbed: BTreeMap::new(),
-        asked: SortedMap::new(),
+        asked: BTreeMap::new(),
         recovering: None,
         heals: 0,
         recoveries: Vec::new(),

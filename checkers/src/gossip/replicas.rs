@@ -3,7 +3,7 @@
 //! All replicas of a key must end with the same values and keep them. The rules for the agreed value,
 //! for the final reads and for the evidence of repair are those of Hearsay's own node.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::CONVERGENCE;
 use super::changes::Changes;
@@ -45,7 +45,7 @@ pub(super) fn differ(replicas: &[(Node, &[u64])]) -> bool {
 /// Returns the number of keys whose running replicas differ in their latest answers.
 pub fn keys_differing(state: &State) -> usize {
     let items = state.running().flat_map(|(_, node)| node.contents.keys());
-    let keys: SortedSet<&String> =
+    let keys: BTreeSet<&String> =
         items.filter_map(|item| if let Item::Value(key, _) = item { Some(key) } else { None }).collect();
     keys.into_iter().filter(|key| differ(&replicas(state.running(), key))).count()
 }
@@ -117,7 +117,7 @@ struct Comparison<'a> {
     changes: &'a Changes,
     facts: &'a Facts<'a>,
     /// If the registers keep siblings, a wrong sibling of each key that has any.
-    wrong_siblings: Option<SortedMap<&'a str, WrongSibling<'a>>>,
+    wrong_siblings: Option<BTreeMap<&'a str, WrongSibling<'a>>>,
     sibling_counts: Option<SiblingCounts>,
 }
 
@@ -310,7 +310,7 @@ pub fn check_with(state: &State, changes: &Changes, facts: &Facts<'_>) -> Verdic
 /// Returns each key that violates `convergence`, with a verdict that concerns only that key.
 pub fn violations_by_key(state: &State, changes: &Changes, facts: &Facts<'_>) -> Vec<(String, Verdict)> {
     let keys = by_key(&changes.history);
-    let mut conclusions: SortedMap<&str, Conclusion> = SortedMap::new();
+    let mut conclusions: BTreeMap<&str, Conclusion> = BTreeMap::new();
     let comparison = Comparison::new(state, changes, facts, &keys);
     for history in &keys {
         let replicas = replicas(state.members(), history.key);

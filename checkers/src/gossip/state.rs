@@ -4,8 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::ops::Range;
 
-use hearsay_support::{SortedMap, SortedSet};
-
 use super::timeline::Timelines;
 use super::update::{Faults, Item, Node, Update};
 
@@ -52,7 +50,7 @@ pub(crate) struct NodeState {
     /// The successive values of each register.
     pub(crate) timelines: Timelines,
     /// The items that occurred twice in one answer, before any restart.
-    pub(crate) repeated: SortedSet<Item>,
+    pub(crate) repeated: BTreeSet<Item>,
     /// The number of valid answers.
     pub(crate) answers: u64,
     /// The time of the latest answer that differed from the previous answer.
@@ -69,7 +67,7 @@ pub(crate) struct NodeState {
 
 /// Returns the items that `items` adds to `known`, and the items that it removes.
 fn difference(known: &mut dyn Iterator<Item = (&Item, &u32)>, items: Vec<Item>) -> (Vec<Item>, Vec<Item>) {
-    let mut unmatched: SortedMap<&Item, u32> = known.map(|(item, count)| (item, *count)).collect();
+    let mut unmatched: BTreeMap<&Item, u32> = known.map(|(item, count)| (item, *count)).collect();
     let mut added = items;
     added.retain(|item| match unmatched.get_mut(item) {
         Some(count @ 1..) => {
@@ -127,7 +125,7 @@ impl NodeState {
 #[derive(Debug)]
 pub struct State {
     pub(crate) setup: Setup,
-    pub(crate) polled: SortedMap<Node, NodeState>,
+    pub(crate) polled: BTreeMap<Node, NodeState>,
     pub(crate) faults: Faults,
     /// The time at which the latest fault ended.
     pub(crate) healed: u64,

@@ -1,8 +1,6 @@
 //! Records the successive values of each replica, and derives an order of writes from them.
 
-use std::collections::BTreeMap;
-
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::state::State;
 use super::update::{Item, Node};
@@ -43,11 +41,11 @@ impl Transition {
 /// The transitions of all keys at one node.
 #[derive(Debug, Default)]
 pub(crate) struct Timelines {
-    transitions: SortedMap<String, Vec<Transition>>,
+    transitions: BTreeMap<String, Vec<Transition>>,
     /// The start of the latest poll of all keys.
     all_asked: u64,
     /// The start of the latest poll of each key that has been polled since then.
-    asked: SortedMap<String, u64>,
+    asked: BTreeMap<String, u64>,
     first_answer: Option<u64>,
     /// The keys that the next answer covers, unless it covers all.
     pub(crate) scope: Option<Vec<String>>,
@@ -80,7 +78,7 @@ impl Timelines {
         contents: &BTreeMap<Item, u32>,
         restarted: Option<u64>,
     ) {
-        for key in changed.filter_map(Item::key).collect::<SortedSet<_>>() {
+        for key in changed.filter_map(Item::key).collect::<BTreeSet<_>>() {
             let items = contents.range(Item::Value(key.to_owned(), 0)..=Item::Value(key.to_owned(), u64::MAX));
             let values =
                 items.filter_map(|(item, _)| if let Item::Value(_, value) = item { Some(*value) } else { None });
@@ -103,7 +101,7 @@ impl Timelines {
             Some(keys) => self.asked.extend(keys.into_iter().map(|key| (key, asked))),
             None => {
                 self.all_asked = asked;
-                self.asked = SortedMap::new();
+                self.asked = BTreeMap::new();
             }
         }
     }
@@ -115,7 +113,7 @@ pub(super) struct KeyPolls<'a> {
     facts: &'a Facts<'a>,
     key: &'a KeyHistory<'a>,
     /// For each change and node, the node's transitions from the first that showed the change.
-    sightings: SortedMap<OpIndex, SortedMap<Node, &'a [Transition]>>,
+    sightings: BTreeMap<OpIndex, BTreeMap<Node, &'a [Transition]>>,
 }
 
 impl<'a> KeyPolls<'a> {
@@ -130,7 +128,7 @@ impl<'a> KeyPolls<'a> {
             }
         };
 
-        let mut sightings: SortedMap<_, SortedMap<_, _>> = SortedMap::new();
+        let mut sightings: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
         for (node, known) in &state.polled {
             let steps = known.timelines.of(key.key);
             for (at, step) in steps.iter().enumerate() {

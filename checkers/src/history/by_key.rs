@@ -3,8 +3,6 @@
 //! Positions are `u32` indices into [`History::operations`]. Failed deletes and unsuccessful reads
 //! are dropped. Failed writes are stored separately.
 
-use hearsay_support::OrderBy;
-
 use super::event::{Function, History, Operation, Outcome};
 use crate::util::hash::{Table, hash_bytes};
 
@@ -84,13 +82,13 @@ pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
         .push(position as u32);
     }
 
-    keys.order_by_key(|key| key.key);
+    keys.sort_by_key(|key| key.key);
     for key in &mut keys {
         let operation = |position: &u32| &operations[*position as usize];
         let value = |position: &u32| operation(position).value.map_or((0, 0), |value| (1, value));
-        key.writes.order_by_pair(value);
-        key.failed_writes.order_by_pair(value);
-        key.deletes.order_by_number(|position| operation(position).invoked);
+        key.writes.sort_by_cached_key(value);
+        key.failed_writes.sort_by_cached_key(value);
+        key.deletes.sort_by_cached_key(|position| operation(position).invoked);
         key.written_values = key.writes.iter().map(|write| operation(write).value).collect();
         let repeated = key.written_values.windows(2).position(|pair| pair[0] == pair[1]);
         key.duplicate = repeated.map(|at| (key.writes[at], key.writes[at + 1]));

@@ -4,7 +4,7 @@
 //! which only concurrent operations test. For `watch`, replaying old events does not show that a
 //! system delivers new ones.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Opportunity;
 use super::spans::{Span, Spans, concurrent, concurrent_or_following, concurrent_or_preceding, following, succeeded};
@@ -149,7 +149,7 @@ fn is_acquire(operation: &RecordedOperation<'_>) -> bool {
 /// Counts the acquires, whatever their outcome, that overlap a hold. A hold lasts from the start of a
 /// successful acquire to the end of its release.
 fn two_holders(operations: &[RecordedOperation<'_>]) -> Opportunity {
-    let mut releases = SortedMap::new();
+    let mut releases = BTreeMap::new();
     let mut holds = Vec::new();
     for operation in operations.iter().rev() {
         let holder = (operation.key(), operation.client());
@@ -188,8 +188,8 @@ fn fenced_lock(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
 
 fn watch(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
     // The node of each stream that has delivered events and has not been interrupted since.
-    let mut open = SortedMap::new();
-    let mut started = SortedSet::new();
+    let mut open = BTreeMap::new();
+    let mut started = BTreeSet::new();
     let mut live = 0;
     let mut timeouts = 0;
     let mut successors = 0;

@@ -8,8 +8,6 @@ mod datatypes;
 mod spans;
 mod transactions;
 
-use hearsay_support::OrderBy;
-
 use crate::checker::case::Case;
 use crate::selection::registry::find;
 use crate::transactions::level::Level;
@@ -68,6 +66,6 @@ pub fn opportunities(case: &Case, model: &str) -> Option<Opportunities> {
         Some(level) => transactions::count(level, &operations),
         None => datatypes::count(model, &operations)?,
     };
-    counts.order_by_key(|opportunity| !opportunity.is_essential);
+    counts.sort_by_key(|opportunity| !opportunity.is_essential);
     Some(Opportunities { counts })
 }

@@ -1,8 +1,6 @@
 //! Counts the operations that overlap or follow another operation on the same target, in
 //! O(n log n). A *target* is whatever two operations must share, such as a key or a pair of keys.
 
-use hearsay_support::OrderBy;
-
 use crate::history::recording::pairing::RecordedOperation;
 
 /// The positions in the history between which an operation ran.
@@ -81,7 +79,7 @@ impl<T: Copy + Ord> Index<T> {
     fn of(spans: Spans<T>) -> Index<T> {
         let sorted = |field: fn(&Span) -> u64| {
             let mut entries: Vec<_> = spans.iter().map(|(target, span)| (*target, field(span))).collect();
-            entries.order_by(Ord::cmp);
+            entries.sort_by(Ord::cmp);
             entries
         };
         Index {

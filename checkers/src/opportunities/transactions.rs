@@ -7,7 +7,7 @@
 //! Session order and real-time order are never essential. One client can test them, but a level that
 //! guarantees them also guarantees isolation, which one client cannot test.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::Opportunity;
 use super::spans::{Span, Spans, concurrent, concurrent_or_following, following};
@@ -136,9 +136,9 @@ impl Transaction {
 impl Transactions {
     fn of(operations: &[RecordedOperation<'_>]) -> Transactions {
         let mut history = Transactions { all: Vec::new(), has_registers: false };
-        let mut numbers = SortedMap::new();
+        let mut numbers = BTreeMap::new();
         for operation in operations {
-            let mut accesses: SortedMap<u64, Access> = SortedMap::new();
+            let mut accesses: BTreeMap<u64, Access> = BTreeMap::new();
             for (function, key, _) in list_items(operation.value()).iter().filter_map(parse_micro_operation) {
                 let next = numbers.len() as u64;
                 let access = accesses.entry(*numbers.entry((operation.key(), key)).or_insert(next)).or_default();
@@ -190,7 +190,7 @@ impl Transactions {
     }
 
     fn long_fork(&self) -> Opportunity {
-        let mut first_writes = SortedMap::new();
+        let mut first_writes = BTreeMap::new();
         for ((key, _), span) in self.by_key(writes).into_iter().filter(|(_, span)| span.is_ok) {
             first_writes.entry(key).or_insert(span.began);
         }

@@ -1,6 +1,6 @@
 //! Finds reads of a delete that was reported as failed. Only the version of a `null` read reveals them.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::event::{Function, History, Outcome};
 use crate::history::versions::ReportedVersions;
@@ -8,8 +8,8 @@ use crate::verdict::{Judgement, Verdict};
 
 /// Makes the verdict a violation if a read returned a tombstone that only a failed delete explains.
 pub(crate) fn check(history: &History, versions: &ReportedVersions, mut verdict: Verdict) -> Verdict {
-    let mut failed = SortedMap::new();
-    let mut possible = SortedSet::new();
+    let mut failed = BTreeMap::new();
+    let mut possible = BTreeSet::new();
     for delete in history.operations.iter().filter(|operation| operation.f == Function::Delete) {
         if delete.outcome == Outcome::Fail {
             failed.entry(&delete.key).or_insert(delete);

@@ -7,8 +7,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_support::{OrderBy, SortedMap};
-
 use super::reads_from::{Graph, INITIAL, UNKNOWN};
 use super::visibility::cycles::{EdgeGraph, EdgeKind, Overwrite};
 use super::visibility::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
@@ -132,7 +130,7 @@ impl<'h> KnownOrder<'h> {
         let mut deletes: Vec<Vec<(u64, Bounds)>> = vec![Vec::new(); self.graph.registers.keys.len()];
         // For each key, the lowest timestamp of each delete, with the highest version up to that timestamp.
         let mut by_age: Vec<Vec<(u64, u64)>> = vec![Vec::new(); deletes.len()];
-        let mut by_version = SortedMap::new();
+        let mut by_version = BTreeMap::new();
         let start = self.latest_start_version();
         for at in (0..self.bounds.len() as u32).filter(|at| self.graph.op(*at).f == Function::Delete) {
             let op = self.graph.op(at);
@@ -333,7 +331,7 @@ impl<'h> KnownOrder<'h> {
         let wins_ties = |node: u32| self.semantics.deletes_lose_ties && !self.graph.op(node).absent;
         let is_versioned = |node: &u32| self.graph.op(*node).is_change() && version(*node).1 < u64::MAX;
         let mut changes: Vec<u32> = (0..self.bounds.len() as u32).filter(is_versioned).collect();
-        changes.order_by_key(|node| (self.graph.op(*node).key, version(*node), wins_ties(*node)));
+        changes.sort_by_key(|node| (self.graph.op(*node).key, version(*node), wins_ties(*node)));
         let mut overwrites = Vec::new();
         for key in changes.chunk_by(|a, b| self.graph.op(*a).key == self.graph.op(*b).key) {
             // Each group is a value, or the deletes between two values.

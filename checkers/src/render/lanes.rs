@@ -3,8 +3,9 @@
 //! The time axis preserves order but is not to scale. Every start and end gets its own step, so
 //! even a short overlap is visible, and steps widen to fit the labels.
 
+use std::collections::BTreeMap;
+
 use hearsay_support::svg::{FAINT, INK, LETTER, MARGIN, Panel, SOFT, WRONG, px, shortened};
-use hearsay_support::{OrderBy, SortedMap};
 use maud::html;
 
 use super::faults::Bands;
@@ -35,7 +36,7 @@ pub(super) struct Highlights {
     /// The operations of the counterexample.
     pub(super) named: Vec<OpIndex>,
     /// The rank of each operation in a witness order.
-    pub(super) order: SortedMap<OpIndex, usize>,
+    pub(super) order: BTreeMap<OpIndex, usize>,
 }
 
 /// One operation in its swimlane.
@@ -92,11 +93,11 @@ impl Axis {
         let begun = bars.iter().map(|bar| event(bar.span.began, false));
         let ended = bars.iter().filter_map(|bar| bar.span.ended.map(|ended| event(ended, true)));
         let mut sorted: Vec<(Event, Option<u64>)> = begun.chain(ended).collect();
-        sorted.order_by(Ord::cmp);
+        sorted.sort_by(Ord::cmp);
         sorted.dedup_by_key(|(event, _)| *event);
 
         let step = (WIDTH / (sorted.len() as f64 + 1.0)).clamp(STEP.0, STEP.1);
-        let mut free_from: SortedMap<usize, f64> = SortedMap::new();
+        let mut free_from: BTreeMap<usize, f64> = BTreeMap::new();
         let mut x = GUTTER;
         let place_event = |(event, time): (Event, Option<u64>)| {
             x += step;
@@ -214,7 +215,7 @@ fn points(bars: &[Bar], axis: &Axis, highlights: &Highlights) -> Vec<Option<(f64
     let mut points = vec![None; bars.len()];
     let mut ordered: Vec<(usize, usize)> =
         bars.iter().enumerate().filter_map(|(at, bar)| Some((*highlights.order.get(&bar.span.index)?, at))).collect();
-    ordered.order_by(Ord::cmp);
+    ordered.sort_by(Ord::cmp);
     let mut reached = 0.0_f64;
     for (number, at) in ordered {
         let span = &bars[at].span;

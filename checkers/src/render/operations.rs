@@ -1,6 +1,6 @@
 //! A uniform view of any case's operations for timelines: each has an interval and a label.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::checker::case::Case;
 use crate::history::event::{Function, OpIndex, Operation, Outcome, ProcessId};
@@ -77,7 +77,7 @@ impl<'c> RenderedOperations<'c> {
         let spans = operations.iter().map(span).collect();
 
         let history = transactions(case).ok();
-        let ids: SortedMap<OpIndex, TransactionId> = history
+        let ids: BTreeMap<OpIndex, TransactionId> = history
             .iter()
             .flat_map(|history| history.iter().map(|(id, transaction)| (transaction.index, id)))
             .collect();

@@ -4,8 +4,9 @@
 //! level also shows its cycle. A valid history shows a witness order if a model finds one. Every
 //! diagram has a size limit and reports what it omits.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use hearsay_support::svg::{Panel, heading, picture};
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::anomaly::violation_panel;
 use super::lanes::{Highlights, lanes};
@@ -68,8 +69,7 @@ fn title(verdict: &Verdict) -> String {
 }
 
 fn timeline(case: &Case, rendered: &RenderedOperations<'_>, verdict: &Verdict) -> Option<Vec<Panel>> {
-    let mut shown: SortedSet<usize> =
-        named_indices(rendered, &verdict.operations).into_iter().take(SHOWN_MAX).collect();
+    let mut shown: BTreeSet<usize> = named_indices(rendered, &verdict.operations).into_iter().take(SHOWN_MAX).collect();
     for at in shown.clone() {
         let same_process = |other: &usize| rendered.spans[*other].process == rendered.spans[at].process;
         let before = (0..at).rev().take(NEIGHBOR_DISTANCE_MAX).find(same_process);
@@ -78,12 +78,12 @@ fn timeline(case: &Case, rendered: &RenderedOperations<'_>, verdict: &Verdict) -
             shown.extend(before.into_iter().chain(after));
         }
     }
-    let marks = Highlights { named: verdict.operations.clone(), order: SortedMap::new() };
+    let marks = Highlights { named: verdict.operations.clone(), order: BTreeMap::new() };
     (!shown.is_empty()).then(|| panels(case, &verdict.checker, rendered, &Vec::from_iter(shown), &marks))
 }
 
 fn named_indices(rendered: &RenderedOperations<'_>, named: &[OpIndex]) -> Vec<usize> {
-    let named: SortedSet<OpIndex> = named.iter().copied().collect();
+    let named: BTreeSet<OpIndex> = named.iter().copied().collect();
     (0..rendered.spans.len()).filter(|at| named.contains(&rendered.spans[*at].index)).collect()
 }
 
@@ -119,11 +119,10 @@ fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Opt
     let orders = explained.as_ref().map_or(&[][..], |(_, orders)| orders);
     // Limit a long history to one key, so that the shown operations explain each other.
     let of_key = if rendered.spans.len() > FIRST_MAX { orders.iter().max_by_key(|key| key.order.len()) } else { None };
-    let of_key = of_key.map(|key| (&key.key, SortedSet::from_iter(&key.order)));
+    let of_key = of_key.map(|key| (&key.key, BTreeSet::from_iter(&key.order)));
     let is_wanted = |at: &usize| of_key.as_ref().is_none_or(|(_, key)| key.contains(&rendered.spans[*at].index));
     let named: Vec<OpIndex> = verdicts.iter().flat_map(|verdict| verdict.operations.iter().copied()).collect();
-    let mut shown: SortedSet<usize> =
-        named_indices(&rendered, &named).into_iter().take(SHOWN_MAX - FIRST_MAX).collect();
+    let mut shown: BTreeSet<usize> = named_indices(&rendered, &named).into_iter().take(SHOWN_MAX - FIRST_MAX).collect();
     shown.extend((0..rendered.spans.len()).filter(is_wanted).take(FIRST_MAX));
     let shown: Vec<usize> = shown.into_iter().collect();
 
@@ -158,9 +157,9 @@ fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Opt
 }
 
 /// Merges the per-key orders, and returns the rank of each shown operation.
-fn order(rendered: &RenderedOperations<'_>, shown: &[usize], orders: &[Linearization]) -> SortedMap<OpIndex, usize> {
-    let began: SortedMap<OpIndex, u64> = rendered.spans.iter().map(|span| (span.index, span.began.order)).collect();
-    let is_shown: SortedSet<OpIndex> = shown.iter().map(|at| rendered.spans[*at].index).collect();
+fn order(rendered: &RenderedOperations<'_>, shown: &[usize], orders: &[Linearization]) -> BTreeMap<OpIndex, usize> {
+    let began: BTreeMap<OpIndex, u64> = rendered.spans.iter().map(|span| (span.index, span.began.order)).collect();
+    let is_shown: BTreeSet<OpIndex> = shown.iter().map(|at| rendered.spans[*at].index).collect();
     // An operation can take effect once it and all its predecessors on its key have begun. Sorting
     // by that time merges the orders, and preserves real time if each of them does.
     let mut moments: Vec<(u64, usize, usize, OpIndex)> = Vec::new();
@@ -172,6 +171,6 @@ fn order(rendered: &RenderedOperations<'_>, shown: &[usize], orders: &[Lineariza
         }
     }
     moments.retain(|(.., index)| is_shown.contains(index));
-    moments.order_by(Ord::cmp);
+    moments.sort_by(Ord::cmp);
     moments.into_iter().map(|(.., index)| index).zip(1..).collect()
 }

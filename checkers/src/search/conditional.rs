@@ -4,8 +4,9 @@
 //! operations. Their violations are therefore certain, and this search confirms their other verdicts
 //! on the keys that have conditions.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use fixedbitset::FixedBitSet;
-use hearsay_support::{SortedMap, SortedSet};
 
 use super::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use super::counterexample::{Core, Why};
@@ -120,7 +121,7 @@ impl Register {
     fn check_sessions(&self, budget: &Budget) -> ObjectResult {
         let count = self.calls.len();
         let mut open: Vec<_> = self.initial.iter().map(|state| (*state, FixedBitSet::with_capacity(count))).collect();
-        let mut visited = SortedSet::new();
+        let mut visited = BTreeSet::new();
         let mut stuck = 0;
 
         while let Some((state, done)) = open.pop() {
@@ -164,7 +165,7 @@ impl Register {
             }
         }
 
-        let mut replaced = SortedMap::new();
+        let mut replaced = BTreeMap::new();
         let mut completed =
             self.calls.iter().enumerate().filter(|(_, it)| it.ended.is_some() && writes[NIL as usize] == 0);
         completed.find_map(|(at, call)| match call.call {
@@ -193,7 +194,7 @@ pub(crate) fn registers(recording: &Recording) -> Vec<Object<Register>> {
     }
     let may_start_at_zero = !recording.reading.starts_empty && !recording.records.iter().any(is_nil_read);
 
-    let mut keys: SortedMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = SortedMap::new();
+    let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
     for operation in recording.operations().unwrap_or_default().all {
         let matters = match operation.outcome {
             Outcome::Ok => true,
@@ -243,9 +244,9 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
     let has_versions = operations.iter().any(|it| matches!(condition(it), Some(Condition::Version(_))));
 
     // All values that nothing reads or expects share one number, which makes their writes equivalent.
-    let mut numbers = SortedMap::from_iter([(&Datum::Nil, NIL)]);
-    let mut first_reads = SortedMap::new();
-    let mut writes: SortedMap<&Datum, usize> = SortedMap::new();
+    let mut numbers = BTreeMap::from_iter([(&Datum::Nil, NIL)]);
+    let mut first_reads = BTreeMap::new();
+    let mut writes: BTreeMap<&Datum, usize> = BTreeMap::new();
     for operation in operations {
         let expected = if let Some(Condition::Value(value)) = condition(operation) { Some(value) } else { None };
         let read = if is_read(operation) { operation.result() } else { None };
@@ -272,7 +273,7 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
     };
     let version_of = |write: &RecordedOperation<'_>| version(write).or_else(|| version(witness(write)?));
     let unversioned = operations.iter().filter(|it| it.outcome != Outcome::Fail && version_of(it).is_none());
-    let unversioned: SortedSet<&Datum> = unversioned.filter_map(stored).filter(|value| !value.is_nil()).collect();
+    let unversioned: BTreeSet<&Datum> = unversioned.filter_map(stored).filter(|value| !value.is_nil()).collect();
 
     let call = |operation: &RecordedOperation<'_>| {
         let condition = condition(operation).map(|condition| match condition {
@@ -296,7 +297,7 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
         Called { call, began: operation.began.into(), ended: ended.map(u64::from), optional: false }
     };
 
-    let mut latest = SortedMap::new();
+    let mut latest = BTreeMap::new();
     let predecessor = |(at, operation): (usize, &RecordedOperation<'_>)| match operation.outcome {
         Outcome::Info => latest.get(&operation.client()).copied(),
         Outcome::Ok | Outcome::Fail => latest.insert(operation.client(), at),

@@ -19,7 +19,6 @@
 
 use std::hash::Hash;
 
-use hearsay_support::OrderBy;
 use hearsay_support::sizes::format_size;
 
 use super::state_space::{ModelSpace, StateSpace, States, Usage};
@@ -251,7 +250,7 @@ impl ConfigSet {
 
 /// Retains the `width` configurations that follow the heuristic order best.
 fn keep_likeliest(configs: &mut Vec<Config>, width: usize) {
-    configs.order_by_number(|config| u64::from(config.inversions) << 32 | u64::from(config.used.count_ones()));
+    configs.sort_by_cached_key(|config| u64::from(config.inversions) << 32 | u64::from(config.used.count_ones()));
     configs.truncate(width);
 }
 
@@ -378,7 +377,7 @@ impl<'s> Search<'s> {
                 call.call == Effect::Observes && call.ended.is_some() && !call.optional
             })
             .collect();
-        observations.order_by_pair(|at| calls[*at as usize].ended.map_or((0, 0), |ended| (1, ended)));
+        observations.sort_by_cached_key(|at| calls[*at as usize].ended.map_or((0, 0), |ended| (1, ended)));
 
         let mut overwrites_begin: Vec<u64> = with(Effect::Overwrites).map(|call| call.began).collect();
         let mut overwrites_end: Vec<u64> =

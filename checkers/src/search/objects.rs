@@ -3,7 +3,7 @@
 //!
 //! A list is encoded as a string with one character per element, so one model checks both.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::frontier::Called;
 use super::specs::append::AppendCall;
@@ -115,7 +115,7 @@ pub(super) fn brief(value: &Datum) -> String {
 /// Splits a recording into objects. Returns an error if an operation does not fit the data types.
 pub(crate) fn objects(recording: &Recording) -> Result<Vec<Object>, String> {
     let operations = recording.operations().map_err(|error| error.to_string())?;
-    let mut by_key: SortedMap<Option<&Datum>, Vec<&RecordedOperation<'_>>> = SortedMap::new();
+    let mut by_key: BTreeMap<Option<&Datum>, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
     for operation in &operations.all {
         by_key.entry(operation.key()).or_default().push(operation);
     }
@@ -160,7 +160,7 @@ fn encode(value: &Datum, list: Option<&mut ListEncoder>) -> Option<Box<str>> {
 struct ListEncoder {
     /// The distinct elements, in order of appearance. `numbers` maps each element to its index.
     elements: Vec<Datum>,
-    numbers: SortedMap<Datum, usize>,
+    numbers: BTreeMap<Datum, usize>,
 }
 
 impl ListEncoder {
@@ -189,7 +189,7 @@ fn is_read(operation: &Operation) -> bool {
 
 /// Splits the register operations of a history into one object per key.
 pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
-    let mut by_key: SortedMap<&str, Vec<&Operation>> = SortedMap::new();
+    let mut by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in history.operations.iter().filter(|operation| operation.f.is_of_register()) {
         by_key.entry(&operation.key).or_default().push(operation);
     }
@@ -269,7 +269,7 @@ fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned:
     let mut register = Vec::new();
     let mut text = Vec::new();
     let mut values = vec![Datum::Nil];
-    let mut numbers: SortedMap<Datum, u32> = SortedMap::from_iter([(Datum::Nil, 0)]);
+    let mut numbers: BTreeMap<Datum, u32> = BTreeMap::from_iter([(Datum::Nil, 0)]);
     for operation in operations.iter().filter(|operation| operation.outcome != Outcome::Fail) {
         let began = u64::from(operation.began);
         let ended = operation.ended.map(u64::from);

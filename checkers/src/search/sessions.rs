@@ -7,7 +7,7 @@
 //!
 //! An indeterminate call may take effect at any point after the earlier calls of its client, or never.
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::check::{ObjectResult, PriorCounts, check_objects, count_observations};
 use super::counterexample::{Core, Why};
@@ -38,7 +38,7 @@ const CHAIN_COST: u64 = 12;
 pub(crate) fn check_recording(checker: &str, recording: &Recording, options: &CheckOptions) -> Option<Verdict> {
     let objects = objects(recording).ok()?;
     let operations = recording.operations().ok()?.all;
-    let clients: SortedMap<_, _> = operations
+    let clients: BTreeMap<_, _> = operations
         .iter()
         .map(|operation| ((operation.index(), operation.process().to_string()), operation.client()))
         .collect();
@@ -84,7 +84,7 @@ fn is_linearizable<M: SequentialModel>(
     sessions: &[ProcessId],
     budget: &Budget,
 ) -> bool {
-    let mut ends = SortedMap::new();
+    let mut ends = BTreeMap::new();
     for (call, session) in calls.iter().zip(sessions) {
         let end: &mut Option<u64> = ends.entry(session).or_default();
         if *end >= Some(call.began) {
@@ -174,7 +174,7 @@ struct Search<'c> {
 impl<'c> Search<'c> {
     fn new(calls: &'c [Called<RegisterCall>], sessions: &[ProcessId], values: usize, initial: usize) -> Search<'c> {
         let mut chains = Vec::new();
-        let mut numbers = SortedMap::new();
+        let mut numbers = BTreeMap::new();
         for (at, (call, session)) in calls.iter().zip(sessions).enumerate() {
             let own = *numbers.entry(session).or_insert_with(|| {
                 chains.push(Chain::default());
@@ -242,7 +242,7 @@ impl<'c> Search<'c> {
             }
         }
 
-        candidates.order_by_key(|chain| std::cmp::Reverse((self.chains[*chain].after.is_some(), self.next(*chain))));
+        candidates.sort_by_key(|chain| std::cmp::Reverse((self.chains[*chain].after.is_some(), self.next(*chain))));
         candidates
     }
 
@@ -264,7 +264,7 @@ impl<'c> Search<'c> {
         }
 
         let state_cost = STATE_COST + CHAIN_COST * self.chains.len() as u64;
-        let mut visited = SortedSet::new();
+        let mut visited = BTreeSet::new();
         // Each entry has a chain that advanced, the value before that, and the untried alternatives.
         let mut path: Vec<(usize, usize, Vec<usize>)> = Vec::new();
         let mut candidates = self.candidates();

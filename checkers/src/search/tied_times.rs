@@ -13,7 +13,7 @@
 //! A *call* is an operation with its time interval, and a *session* is the sequence of calls of one
 //! client.
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::counterexample::Core;
 use super::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
@@ -43,7 +43,7 @@ impl TiedCalls {
     pub(crate) fn new(calls: &[(u64, u64, Option<u64>)]) -> Option<TiedCalls> {
         // For each session, its last completed call: the index, the completion time, and the rank
         // of that completion within its instant.
-        let mut last = SortedMap::<u64, (u32, u64, u64)>::new();
+        let mut last = BTreeMap::<u64, (u32, u64, u64)>::new();
         let mut before = Vec::with_capacity(calls.len());
         let mut sort_keys = Vec::with_capacity(calls.len());
         for (at, (session, began, ended)) in (0_u32..).zip(calls) {
@@ -185,7 +185,7 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
         };
         // A search node is the mask of the calls that are done, with the number of the resulting
         // state. Excluded calls count as done from the start.
-        let mut seen: SortedSet<(u128, usize)> = SortedSet::new();
+        let mut seen: BTreeSet<(u128, usize)> = BTreeSet::new();
         let mut open: Vec<(u128, usize, M::State)> = Vec::new();
         for state in self.initial {
             let node = (excluded, number(state.clone()));
@@ -220,7 +220,7 @@ impl<M: SequentialModel> ExhaustiveSearch<'_, M> {
     fn minimize(&self, mut chosen: Vec<bool>) -> (usize, Vec<usize>) {
         let has_no_order = |chosen: &[bool]| self.has_valid_order(chosen) == Some(false);
         let mut by_end: Vec<usize> = (0..self.calls.len()).filter(|at| self.calls[*at].ended.is_some()).collect();
-        by_end.order_by_key(|at| self.calls[*at].ended);
+        by_end.sort_by_key(|at| self.calls[*at].ended);
         // Observations can be removed freely. A change must stay if a remaining call may have
         // observed it.
         let observes = |at: usize| self.model.effect(&self.calls[at].call) == Effect::Observes;

@@ -14,7 +14,9 @@
 //!
 //! Transactions have a single order for all keys (`transactions::serial_order`).
 
-use hearsay_support::{OrderBy, SortedSet, parallel};
+use std::collections::BTreeSet;
+
+use hearsay_support::parallel;
 
 use super::preparation::{PreparedCase, as_registers};
 use super::registry::find;
@@ -53,7 +55,7 @@ pub fn linearizations(case: &Case, checker: &str, options: &CheckOptions) -> Vec
     } else {
         Vec::new()
     };
-    found.order_by(|a, b| a.key.cmp(&b.key));
+    found.sort_by(|a, b| a.key.cmp(&b.key));
     found
 }
 
@@ -97,7 +99,7 @@ fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
     let any_nil = objects.iter().any(saw_nil);
 
     let budget = &options.budget;
-    let conditional_keys: SortedSet<_> = conditional.iter().map(|object| &object.key).collect();
+    let conditional_keys: BTreeSet<_> = conditional.iter().map(|object| &object.key).collect();
     objects.retain(|object| !conditional_keys.contains(&object.key));
     let with_conditions = parallel::map(&conditional, options.threads, |object| {
         let Register { model, initial, calls, .. } = &object.calls;

@@ -1,7 +1,7 @@
 //! The rule for ambiguous files: a verdict stands only if every plausible reading shares it.
 //! Otherwise it is `unknown`, and names the option that selects each reading.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::sessions::depends_on_sessions;
 use crate::checker::case::Case;
@@ -116,7 +116,7 @@ impl<E> Comparison<'_, E> {
         let has_same_processes = !recording.reading.has_other_sessions || self.first.reading.has_other_sessions;
         let identity = |record: &Record| (record.line, record.time, has_same_processes.then(|| record.process.clone()));
         let known = self.first.reading.known.iter();
-        let known: SortedMap<_, _> =
+        let known: BTreeMap<_, _> =
             known.map(|(at, fact)| (identity(&self.first.records[*at as usize]), *fact)).collect();
         let invocations = (0..).zip(&recording.records).filter(|(_, record)| record.kind == EventType::Invoke);
         recording.reading.known = invocations.filter_map(|(at, it)| Some((at, *known.get(&identity(it))?))).collect();

@@ -2,7 +2,7 @@
 //!
 //! The forms of a history start a new session there, because the linearizability checks need that.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::has_nothing_to_judge;
@@ -52,14 +52,14 @@ fn check_if(is_reused: fn(&Case) -> bool, checker: &Checker, case: &Case, option
 
 /// Returns whether the operations of a process belong to several sessions.
 fn splits_a_process(case: &Case) -> bool {
-    let mut sessions = SortedMap::new();
+    let mut sessions = BTreeMap::new();
     let mut operations = case.registers.iter().flat_map(|registers| &registers.ops);
     operations.any(|op| *sessions.entry(op.process).or_insert(op.session) != op.session)
 }
 
 fn reuses_a_process(case: &Case) -> bool {
     fn any_follows_a_timeout<P: Ord>(mut steps: impl Iterator<Item = (P, bool)>) -> bool {
-        let mut retired = SortedSet::new();
+        let mut retired = BTreeSet::new();
         steps.any(
             |(process, is_indeterminate)| {
                 if is_indeterminate { !retired.insert(process) } else { retired.contains(&process) }

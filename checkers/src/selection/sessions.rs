@@ -4,7 +4,7 @@
 //! client's session continues. The indeterminate operation follows the earlier operations of its
 //! session, and no later operation has to reflect it.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::check::{judge, note_alias};
 use super::lattice::implies;
@@ -193,7 +193,7 @@ fn with_a_process_per_session(case: &Case, semantics: &Semantics) -> Option<Case
         return None;
     }
     let original = case.recording.as_ref()?;
-    let mut numbers = SortedMap::new();
+    let mut numbers = BTreeMap::new();
     for operation in original.operations().ok()?.all {
         let Some(session) = semantics.sessions.get(&operation.index()) else { continue };
         let records = [Some(operation.invocation), operation.completion].into_iter().flatten();

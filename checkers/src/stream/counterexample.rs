@@ -5,7 +5,7 @@
 //! last and, because times may be equal, the first and last read in the file. A violation among
 //! these operations is also a violation of the complete history.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::single_pass::PassSummary;
 use crate::checker::case::Case;
@@ -57,7 +57,7 @@ pub(crate) fn build<E: Events>(
 ) -> Result<Option<Verdict>, E::Error> {
     let mut processes = events.processes();
     let mut names = Interner::default();
-    let mut found: SortedMap<Option<u64>, ValueOperations> =
+    let mut found: BTreeMap<Option<u64>, ValueOperations> =
         values.iter().map(|value| (*value, ValueOperations::default())).collect();
 
     let op = |begun: PendingOperation, event: &RegisterEvent<'_>, session, value: Option<u64>, ended| {
@@ -104,7 +104,7 @@ pub(crate) fn build<E: Events>(
         Clock::Nanoseconds => op.index.0,
         Clock::Positions | Clock::Nothing => op.invoked,
     };
-    ops.order_by_key(place);
+    ops.sort_by_key(place);
     ops.dedup_by_key(|op| place(op));
 
     let registers = Registers {

@@ -523,7 +523,7 @@ fn groups(summary: &PassSummary, memory_max: u64) -> Option<Vec<usize>> {
             return None;
         }
         if used + operations > capacity {
-            group = group + 1;
+            group += 1;
             used = 0;
         }
         used += operations;

@@ -3,9 +3,8 @@
 //! Their reader is several times faster than the importer, but it assumes that registers start
 //! empty. Other programs can write the same fields, so that assumption has to be tested.
 
+use std::collections::BTreeSet;
 use std::io::{BufRead, Read};
-
-use hearsay_support::SortedSet;
 
 use crate::formats::import::options::Settings;
 use crate::history::event::{EventType, Function, History, Outcome};
@@ -66,7 +65,7 @@ pub(super) fn may_blame_initial_zero(verdicts: &[Verdict], lines: impl BufRead) 
         return false;
     }
 
-    let mut zeroed_keys = SortedSet::new();
+    let mut zeroed_keys = BTreeSet::new();
     let mut has_early_zero = false;
     let read = read_events(lines, |event| {
         match (event.kind, event.f, event.value) {

@@ -4,7 +4,7 @@
 //! [`crate::transactions::isolation::check`]). Implications between levels then resolve unknown
 //! verdicts where possible.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::finding::{Finding, LevelVerdict};
 use super::isolation::check::LevelChecker;
@@ -60,7 +60,7 @@ pub fn analyse(history: &TransactionHistory, options: &CheckOptions) -> Analysis
         return Analysis { findings: Vec::new(), levels: levels.into_iter().map(unknown).collect() };
     }
     propagate_implications(&mut levels, !options.transactions.allow.is_empty());
-    let mut findings: SortedMap<Anomaly, Finding> = level_checker.findings.clone();
+    let mut findings: BTreeMap<Anomaly, Finding> = level_checker.findings.clone();
     level_checker.named_cycles(&mut findings, options);
     for broken_by in levels.iter().filter_map(|verdict| verdict.broken_by.as_ref()) {
         let existing = findings.entry(broken_by.anomaly).or_insert_with(|| broken_by.clone());

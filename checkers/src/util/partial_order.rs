@@ -13,8 +13,6 @@
 //! The topological sort *removes* one node at a time. A member is *free* once no remaining member
 //! of its family must precede it. A node can be removed when it is free in all of its families.
 
-use hearsay_support::OrderBy;
-
 /// An `enter` value with which a member precedes no other.
 pub(crate) const NEVER_ENTERS: u64 = u64::MAX;
 /// An `exit` value with which a member follows no other.
@@ -138,8 +136,8 @@ impl<'f> Order<'f> {
             .map(|members| {
                 let mut by_enter: Vec<u32> = (0..members.len() as u32).collect();
                 let mut by_exit = by_enter.clone();
-                by_enter.order_by_pair(|position| (members[*position as usize].enter, u64::from(*position)));
-                by_exit.order_by_pair(|position| (members[*position as usize].exit, u64::from(*position)));
+                by_enter.sort_by_cached_key(|position| (members[*position as usize].enter, u64::from(*position)));
+                by_exit.sort_by_cached_key(|position| (members[*position as usize].exit, u64::from(*position)));
                 let free = vec![false; members.len()];
                 Thresholds { members, by_enter, by_exit, free, first: 0, second: 1, freed: 0 }
             })

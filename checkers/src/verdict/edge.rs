@@ -2,8 +2,6 @@
 //!
 //! The JSON output lists them in [`Verdict::evidence`], as `edge:A:B`.
 
-use hearsay_support::OrderBy;
-
 use super::{Judgement, Verdict};
 use crate::history::event::OpIndex;
 
@@ -28,7 +26,7 @@ impl Verdict {
         }
 
         let mut entries: Vec<_> = self.evidence.iter().collect();
-        entries.order_by(|a, b| a.1.total_cmp(b.1));
+        entries.sort_by(|a, b| a.1.total_cmp(b.1));
         let edge = |(name, position): (&String, &f64)| {
             let (from, to) = name.strip_prefix(PREFIX)?.split_once(':')?;
             let sentence = self.explanation.get(*position as usize)?;

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::record::{Datum, Process, Record, RecordedOperation, Recording};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Outcome, Verdict, judge};
-use hearsay_support::OrderBy;
 use proptest::prelude::*;
 
 use crate::soak;
@@ -236,7 +235,7 @@ fn naive_total_queue(recording: &Recording) -> Judgement {
     };
     let emptied = operations.iter().filter(found_empty).map(|operation| operation.began).max();
     let mut enqueues: Vec<_> = with_function(&operations, "enqueue").filter(|enqueue| enqueue.is_ok()).collect();
-    enqueues.order_by_key(|enqueue| enqueue.ended);
+    enqueues.sort_by_key(|enqueue| enqueue.ended);
     // An element that was enqueued after a drain may still be in the queue.
     let has_drain = with_function(&operations, "drain").any(RecordedOperation::is_ok);
     let mut lost = 0;

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::record::{Datum, Process, Record, Recording};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Verdict, applicable, judge};
-use hearsay_support::OrderBy;
 use proptest::prelude::*;
 
 fn verdict_of(model: &str, recording: Recording) -> Verdict {
@@ -236,7 +235,7 @@ fn log(dice: &[u32], fault_rarity: u32) -> (Recording, Vec<Operation>) {
         operation.occurrences.retain(|occurrence| occurrence.is_send);
         all.push(operation);
     }
-    all.order_by_key(|operation| operation.began);
+    all.sort_by_key(|operation| operation.began);
     (Recording { records, ..Recording::default() }, all)
 }
 

@@ -5,7 +5,6 @@ use hearsay_checkers::import::{Format, ImportOptions, read_recording};
 use hearsay_checkers::record::{Datum, Known, Process, Record, Recording};
 use hearsay_checkers::stream::{ForeignFile, judge_records};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Verdict, dsl, judge, read_jsonl, timeline_svg};
-use hearsay_support::OrderBy;
 use proptest::prelude::*;
 
 fn recording(text: &str) -> Recording {
@@ -413,7 +412,7 @@ proptest! {
             let client = record.process.to_string().chars().last().and_then(|last| last.to_digit(10));
             order.iter().position(|process| Some(*process as u32) == client)
         };
-        parts.records.order_by_key(place);
+        parts.records.sort_by_key(place);
 
         for format in ExportFormat::ALL {
             let mut bytes = Vec::new();

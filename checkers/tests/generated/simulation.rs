@@ -6,8 +6,6 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use hearsay_support::OrderBy;
-
 use super::edits::{edit_number, pick};
 use crate::support::database::draw;
 
@@ -235,7 +233,7 @@ impl Simulation {
             }
             events.push((ended_ms, format!(":type :{outcome} {fields} :value {value}")));
         }
-        events.order_by_key(|(time_ms, _)| *time_ms);
+        events.sort_by_key(|(time_ms, _)| *time_ms);
 
         let mut text = if is_run { phases() } else { String::new() };
         for (time_ms, fields) in events {

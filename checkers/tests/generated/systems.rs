@@ -2,8 +2,6 @@
 
 use std::fmt::Display;
 
-use hearsay_support::OrderBy;
-
 use super::edits::pick;
 use super::simulation::{Call, Store, Turn};
 use crate::support::database::draw;
@@ -269,7 +267,7 @@ pub(super) fn priority_queue(store: &mut Store, mut turn: Turn) -> Call {
         2..4 => {
             let element = maybe_repeated(turn) * 29 % 79;
             elements.push(element);
-            elements.order_by_key(|element| if is_max { *element } else { -element });
+            elements.sort_by_key(|element| if is_max { *element } else { -element });
             update("insert", format(Some(&element)))
         }
         _ => call("peek", "nil", format(elements.last())),

@@ -12,7 +12,6 @@ use crate::support::clients::{self, Clients, SINGLE, text};
 use hearsay_checkers::{
     Case, CheckOptions, EventType, FinalEntry, FinalState, Function, History, Judgement, Operation, Outcome, judge,
 };
-use hearsay_support::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
@@ -123,7 +122,7 @@ fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
     }
     let changes = changes(history);
     let mut visits: Vec<&Operation> = history.operations.iter().filter(|op| op.outcome == Outcome::Ok).collect();
-    visits.order_by_key(|op| (op.invoked, op.index));
+    visits.sort_by_key(|op| (op.invoked, op.index));
 
     some_order(&changes, real_time, &mut |places| {
         let mut seen: Vec<(&Operation, usize)> = Vec::new();
@@ -212,8 +211,8 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
             // In two of six histories, times are compressed so that they tie within and across
             // sessions.
             if shape == 1 || shape == 2 {
-                step.2 = step.2 / 5;
-                step.3 = step.3 / 8;
+                step.2 /= 5;
+                step.3 /= 8;
             }
             // In two of six histories, a third of the operations are indeterminate.
             if shape == 2 || shape == 3 {
@@ -222,8 +221,8 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
             // In one of six histories, each session has a single operation.
             if shape == 4 {
                 step.0 += SINGLE;
-                step.2 = step.2 / 2;
-                step.3 = step.3 / 3;
+                step.2 /= 2;
+                step.3 /= 3;
             }
         }
         steps

@@ -85,8 +85,8 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
         for step in &mut steps {
             if shape < 3 {
                 // Compress times so that they tie within and across sessions.
-                step.4 = step.4 / 3;
-                step.5 = step.5 / 5;
+                step.4 /= 3;
+                step.5 /= 5;
             }
             if shape % 3 == 1 {
                 step.6 %= 8;

@@ -248,8 +248,8 @@ fn steps(length: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Step>> {
             // In two of six histories, times are compressed so that they tie within and across
             // sessions.
             if shape == 1 || shape == 2 {
-                step.3 = step.3 / 3;
-                step.4 = step.4 / 5;
+                step.3 /= 3;
+                step.4 /= 5;
             }
             // In two of six histories, a fifth of the operations are indeterminate.
             if (shape == 2 || shape == 3) && step.5 % 5 == 0 {

@@ -9,7 +9,6 @@ use hearsay_checkers::{
     Budget, Case, CheckOptions, Event, EventType, Function, History, Judgement, Outcome, ProcessId, Registers, StopFn,
     judge,
 };
-use hearsay_support::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
@@ -103,7 +102,7 @@ fn history(shape: Shape, steps: &[Step]) -> History {
         events.push((end, true, at, event(end, kind, value)));
     }
 
-    events.order_by_key(|(time, is_end, at, _)| (*time, *is_end, *at));
+    events.sort_by_key(|(time, is_end, at, _)| (*time, *is_end, *at));
     let events = events.into_iter().zip(0..).map(|((.., event), index)| Event { index, ..event });
     History::from_events(events.collect::<Vec<_>>()).unwrap()
 }

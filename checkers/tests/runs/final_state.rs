@@ -9,12 +9,8 @@ const NS_PER_MS: u64 = 1_000_000;
 #[test]
 fn replicas_that_are_scanned_excuse_only_the_clock_of_a_coordinator() {
     let history = "p1 w x=5 [0..10]\np1 d x [20..30]\nfinal replication=1 converged=1 deadline=9";
-    let mut fault = ClockFault::default();
-    fault.to = u64::MAX;
-    fault.behind = 50 * NS_PER_MS;
-    let mut semantics = Semantics::default();
-    semantics.real_time_writes = true;
-    semantics.clock_faults = vec![fault];
+    let fault = ClockFault { to: u64::MAX, behind: 50 * NS_PER_MS, ..ClockFault::default() };
+    let semantics = Semantics { real_time_writes: true, clock_faults: vec![fault], ..Semantics::default() };
 
     let run = |entries: &str, skewed: u16| {
         let mut case = dsl::case(&format!("{history}\n{entries}")).unwrap();

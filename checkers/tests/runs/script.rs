@@ -2,7 +2,6 @@
 
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::{Case, CheckOptions, Phase, Verdict, judge};
-use hearsay_support::OrderBy;
 use serde_json::{Value, json};
 
 pub(super) const MILLISECOND: u64 = 1_000_000;
@@ -49,7 +48,7 @@ pub(super) fn run(script: &str) -> Case {
         now = now.max(times.1);
     }
 
-    records.order_by_key(|(time, _)| *time);
+    records.sort_by_key(|(time, _)| *time);
     let mut text = String::new();
     for (index, (time, mut record)) in records.into_iter().enumerate() {
         record["index"] = index.into();

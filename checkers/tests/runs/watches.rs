@@ -77,7 +77,7 @@ fn simulate(mut seed: u64, length: usize, copies: usize) -> String {
 
         let (process, cursor) = &mut watchers[step % 4];
         if draw(6) == 0 {
-            *process = *process + 4;
+            *process += 4;
             *cursor = draw(log.len() + 1);
         }
         let is_final = draw(3) > 0;

@@ -10,7 +10,6 @@ use hearsay_checkers::search::{
     linearize,
 };
 use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, judge};
-use hearsay_support::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
@@ -75,8 +74,8 @@ fn steps(clients: usize, length: usize) -> impl Strategy<Value = Vec<Step>> {
         for step in &mut steps {
             // In one of four histories, times are compressed so that they tie.
             if shape == 1 {
-                step.4 = step.4 / 4;
-                step.5 = step.5 / 9;
+                step.4 /= 4;
+                step.5 /= 9;
             }
             // In one of four histories, at least a third of the calls are indeterminate.
             if shape == 2 {
@@ -98,7 +97,7 @@ fn calls<C>(steps: &[Step], call: impl Fn(&Step) -> C) -> Vec<Called<C>> {
             Called { call: call(step), began, ended, optional: step.6 == 11 }
         })
         .collect();
-    calls.order_by_key(|call| call.began);
+    calls.sort_by_key(|call| call.began);
     calls
 }
 
@@ -272,7 +271,7 @@ fn delta_is_the_smallest_shift_that_makes_a_register_linearizable() {
             for call in shifted.iter_mut().filter(|call| matches!(call.call, RegisterCall::Read(_))) {
                 call.began = call.began.saturating_sub(*shift);
             }
-            shifted.order_by_key(|call| call.began);
+            shifted.sort_by_key(|call| call.began);
             linearize(&CasRegister, &[0], &shifted, Limits { budget: &Budget::default() }) == Ended::Linearizable
         });
         prop_assert_eq!(

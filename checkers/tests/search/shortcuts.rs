@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::search::{AppendCall, AppendModel, Called, Effect, Ended, Limits, SequentialModel, linearize};
 use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, StopFn, Verdict, judge};
-use hearsay_support::OrderBy;
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 
@@ -111,7 +110,7 @@ fn run(steps: &[Step], first: impl Fn(usize, &Step) -> Action, gap: impl Fn(&Ste
     }
 
     let mut order: Vec<usize> = (0..ops.len()).collect();
-    order.order_by_key(|at| (ops[*at].0, *at));
+    order.sort_by_key(|at| (ops[*at].0, *at));
     let mut state = State::default();
     for at in order {
         let op = &mut ops[at].1;
@@ -487,10 +486,10 @@ fn large_versioned_histories_need_no_search() {
                 // Half of the indeterminate writes take effect.
                 if next(2) == 0 {
                     value = new;
-                    version = version + 1;
+                    version += 1;
                 }
                 *client = process;
-                process = process + 1;
+                process += 1;
                 continue;
             }
 

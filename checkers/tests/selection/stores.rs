@@ -104,8 +104,7 @@ fn the_keys_of_lin_kv_start_empty_in_a_streamed_history() {
     let pairs = (1..4_000).map(|value| format!("; 0 write {value} => ok {value}; 1 read nil => ok {value}"));
     let file = edn(&format!("1 read nil => ok 0{}", pairs.collect::<String>()));
     let models = ["linearizable".to_owned()];
-    let mut request = Request::default();
-    request.models = &models;
+    let request = Request { models: &models, ..Request::default() };
 
     for (directory, expected) in [("lin-kv", Violated), ("zookeeper", Holds)] {
         let mut settings = Settings::default();

@@ -1,7 +1,6 @@
 //! Sequential clients for random histories, and a readable format for those histories.
 
 use hearsay_checkers::{Event, EventType, Function, History, Operation, ProcessId};
-use hearsay_support::OrderBy;
 
 /// An offset for a step's client number, which ends the client's session after that step.
 pub(crate) const SINGLE: u64 = 8;
@@ -64,7 +63,7 @@ impl Clients {
     /// Returns all events in time order. Events with equal times stay in step order.
     pub(crate) fn events(self) -> Vec<Event> {
         let mut events = self.events;
-        events.order_by_key(|(time, _)| *time);
+        events.sort_by_key(|(time, _)| *time);
         events.into_iter().zip(0..).map(|((_, event), index)| Event { index, ..event }).collect()
     }
 }

@@ -1,7 +1,8 @@
 //! The backups that an environment keeps for `restore` faults.
 
+use std::collections::BTreeMap;
+
 use hearsay_core::NodeId;
-use hearsay_support::SortedMap;
 
 use crate::{HarnessError, HarnessResult};
 
@@ -9,12 +10,12 @@ use crate::{HarnessError, HarnessResult};
 /// chosen only at the injection.
 #[derive(Debug)]
 pub struct Backups<B> {
-    by_fault: SortedMap<String, SortedMap<NodeId, (u64, B)>>,
+    by_fault: BTreeMap<String, BTreeMap<NodeId, (u64, B)>>,
 }
 
 impl<B> Default for Backups<B> {
     fn default() -> Backups<B> {
-        Backups { by_fault: SortedMap::new() }
+        Backups { by_fault: BTreeMap::new() }
     }
 }
 

@@ -5,9 +5,8 @@
 //! partitions.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::panic::UnwindSafe;
-
-use hearsay_support::SortedMap;
 
 use super::kind::{ALREADY_DOWN, FaultContext};
 use super::kinds::State;
@@ -18,7 +17,7 @@ use crate::{Fault, PacketFilter};
 #[derive(Debug, Default)]
 pub struct Injector {
     /// The active faults by id, each with its state once the injection is complete.
-    in_force: RefCell<SortedMap<String, (Fault, Option<State>)>>,
+    in_force: RefCell<BTreeMap<String, (Fault, Option<State>)>>,
 }
 
 // The states are plain data. Only their type erasure keeps the compiler from inferring this trait.

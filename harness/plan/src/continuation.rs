@@ -8,7 +8,6 @@
 
 use std::borrow::Cow;
 
-use hearsay_support::OrderBy;
 use hearsay_workloads::{OPERATIONS_MAX, Setting, WorkloadSpec};
 
 use crate::bounds::{BROADCASTS_MAX, COLD_KEYS_MAX};
@@ -108,7 +107,7 @@ impl Plan {
         Cow::Owned(self.changed(|plan| {
             plan.phases.healed_ms += until_ms - plan.phases.load_ms();
             plan.operations.extend(added.iter().filter(|operation| operation.at_ms < until_ms).cloned());
-            plan.operations.order_by_key(|operation| (operation.client, operation.at_ms));
+            plan.operations.sort_by_key(|operation| (operation.client, operation.at_ms));
         }))
     }
 }

@@ -3,12 +3,11 @@
 //! Such a fault leaves some *remaining* nodes, which are up and reach each other and the clients. The others are *lost*.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::{Needs, find};
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Endpoint, Target};
-use hearsay_support::SortedMap;
 use hearsay_workloads::{Expectation, WorkloadSpec, stream};
 use rand::Rng;
 use rand::seq::IndexedRandom;
@@ -67,7 +66,7 @@ impl LastingError {
 /// broken links is lost, or else the one with the lower `rank`.
 pub fn lost_nodes<R: Ord>(fault: &Fault, members: &[NodeId], rank: impl Fn(NodeId) -> R) -> BTreeSet<NodeId> {
     let ActiveFaults { mut down, blocked, .. } = ActiveFaults::combined([fault]);
-    let mut broken: SortedMap<NodeId, BTreeSet<NodeId>> = SortedMap::new();
+    let mut broken: BTreeMap<NodeId, BTreeSet<NodeId>> = BTreeMap::new();
     for pair in blocked {
         match pair {
             (Endpoint::Node(one), Endpoint::Node(other)) if members.contains(&one) && members.contains(&other) => {

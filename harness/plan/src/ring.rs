@@ -21,7 +21,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
 use hearsay_core::ring::topology::{MemberMap, Phase, RingMember, Topology};
-use hearsay_support::SortedMap;
 use hearsay_workloads::stream;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -51,9 +50,9 @@ pub(super) struct Members {
     /// The spare nodes that have not joined yet.
     spares: BTreeSet<NodeId>,
     /// The retiring nodes, each with the end time of its change.
-    leaving: SortedMap<NodeId, u64>,
+    leaving: BTreeMap<NodeId, u64>,
     /// The nodes that are joining or retiring, each with the start and end time of its change.
-    changing: SortedMap<NodeId, (u64, u64)>,
+    changing: BTreeMap<NodeId, (u64, u64)>,
 }
 
 impl Members {
@@ -62,8 +61,8 @@ impl Members {
         Members {
             present: (1..=members).map(NodeId).collect(),
             spares: (members + 1..=members + spares).map(NodeId).collect(),
-            leaving: SortedMap::new(),
-            changing: SortedMap::new(),
+            leaving: BTreeMap::new(),
+            changing: BTreeMap::new(),
         }
     }
 

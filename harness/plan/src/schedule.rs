@@ -30,7 +30,6 @@ use std::collections::BTreeMap;
 use hearsay_core::NodeId;
 use hearsay_faults::kind::FAULT_MIN_MS;
 use hearsay_faults::{ActiveFaults, Endpoint, Target, Trigger};
-use hearsay_support::{OrderBy, SortedMap};
 use hearsay_workloads::stream;
 use rand::{Rng, RngExt};
 
@@ -69,7 +68,7 @@ impl Campaign {
 /// Returns all faults of a run, sorted by start time.
 pub(super) fn generate_faults(schedule: &FaultSchedule, campaign: &Campaign, seed: u64) -> Generated {
     let phases = &campaign.phases;
-    let mut sampler = FaultSampler { cluster: campaign.targets(), seed, occurrences: SortedMap::new() };
+    let mut sampler = FaultSampler { cluster: campaign.targets(), seed, occurrences: BTreeMap::new() };
     let mut all = background::place_background(schedule, phases, &mut sampler);
     let schedule = &schedule.only(false);
     let mut required = sample_required(schedule, &mut sampler);
@@ -85,7 +84,7 @@ pub(super) fn generate_faults(schedule: &FaultSchedule, campaign: &Campaign, see
     all.append(&mut timeline.placed);
     let crashes: Vec<Placed> = all.iter_mut().filter_map(Placed::take_provoking_crash).collect();
     all.extend(crashes);
-    all.order_by_key(|placed| placed.from_ms);
+    all.sort_by_key(|placed| placed.from_ms);
 
     let id = |position: usize| format!("f{}", position + 1);
     let at_leader = all.iter().enumerate().filter(|(_, placed)| placed.at_leader).map(|(position, _)| id(position));
@@ -94,7 +93,7 @@ pub(super) fn generate_faults(schedule: &FaultSchedule, campaign: &Campaign, see
     let triggers = all.iter_mut().enumerate().filter_map(trigger).collect();
 
     let follows_zone: Vec<bool> = all.iter().map(|placed| placed.follows_zone).collect();
-    let mut packets: SortedMap<_, _> =
+    let mut packets: BTreeMap<_, _> =
         all.iter().enumerate().map(|(position, placed)| (id(position), placed.packets.clone())).collect();
     let placed = all.into_iter().enumerate();
     let planned = placed.map(|(position, placed)| PlannedFault {
@@ -143,7 +142,7 @@ struct FaultSampler<'a> {
     cluster: Cluster<'a>,
     seed: u64,
     /// The number of samples so far, keyed by variant code.
-    occurrences: SortedMap<u64, u64>,
+    occurrences: BTreeMap<u64, u64>,
 }
 
 impl FaultSampler<'_> {
@@ -181,12 +180,12 @@ fn sample_required(schedule: &FaultSchedule, sampler: &mut FaultSampler<'_>) -> 
     for kind in &schedule.kinds {
         // Shuffle the variants, because `at_least` may be too small to include all of them.
         let mut rotation = kind.variants.clone();
-        rotation.order_by_key(|variant| stream(sampler.seed, "fault-turn", variant.code()).next_u64());
+        rotation.sort_by_key(|variant| stream(sampler.seed, "fault-turn", variant.code()).next_u64());
         let rotation = rotation.iter().cycle().take(usize::try_from(kind.at_least).expect("a small number"));
         required.extend(rotation.map(|variant| sampler.draw(schedule, kind, *variant)));
     }
     // A wait for a trigger delays all later faults, which may then no longer fit.
-    required.order_by_key(|sampled| (sampled.triggered.is_some(), sampled.order));
+    required.sort_by_key(|sampled| (sampled.triggered.is_some(), sampled.order));
     required
 }
 

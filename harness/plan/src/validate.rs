@@ -1,7 +1,8 @@
 //! Validates a plan before it is executed, because users can edit plans.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use hearsay_core::{NodeId, Planted};
-use hearsay_support::{SortedMap, SortedSet};
 use hearsay_workloads::{Level, OPERATIONS_MAX, RECOVERY, RESTARTS};
 
 use super::Endpoint;
@@ -202,7 +203,7 @@ impl Plan {
             return;
         }
 
-        let mut ids = SortedSet::new();
+        let mut ids = BTreeSet::new();
         for fault in &self.faults {
             if !ids.insert(&fault.id) {
                 problems.add(format!("two faults have the id {}", fault.id));
@@ -286,7 +287,7 @@ impl Plan {
         if pairs.is_empty() {
             problems.add(format!("{id} {does}s no pair, so it would have no effect"));
         }
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         for (from, to) in *pairs {
             if !seen.insert((from, to)) {
                 problems.add(format!("{id} {does}s {from} -> {to} twice"));
@@ -322,7 +323,7 @@ impl Plan {
 
         let clients = self.workload.clients();
         let load_ms = self.phases.load_ms();
-        let mut written: SortedMap<u64, &super::PlannedOperation> = SortedMap::new();
+        let mut written: BTreeMap<u64, &super::PlannedOperation> = BTreeMap::new();
         let mut previous = None;
         for operation in &self.operations {
             if operation.client >= clients {
@@ -358,7 +359,7 @@ fn validate_nodes(id: &str, nodes: &[NodeId], problems: &mut Problems) {
     if nodes.is_empty() {
         problems.add(format!("{id} names no nodes"));
     }
-    let distinct: SortedSet<_> = nodes.iter().collect();
+    let distinct: BTreeSet<_> = nodes.iter().collect();
     if distinct.len() < nodes.len() {
         problems.add(format!("{id} names a node twice"));
     }
@@ -374,7 +375,7 @@ pub(crate) fn describe_conflict(earlier: &PlannedFault, later: &PlannedFault) ->
         && let Some(first) = one.pairs()
         && let Some(second) = other.pairs()
     {
-        let known: SortedSet<_> = first.pairs.iter().collect();
+        let known: BTreeSet<_> = first.pairs.iter().collect();
         let (from, to) = second.pairs.iter().find(|pair| known.contains(pair))?;
         return Some(format!("{overlap_message} and both {} {from} -> {to}: {}", first.does, first.alone));
     }

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use hearsay_core::{Cluster, ClusterConfig, ConfigError, NodeId, ZoneReplication};
 use hearsay_faults::nodes::node_names;
 use hearsay_faults::{Endpoint, Pair, RingChange};
-use hearsay_support::SortedSet;
 use serde::{Deserialize, Serialize};
 
 use crate::diagnostic::Diagnostic;
@@ -124,7 +123,7 @@ impl Zones {
     /// Returns all links between the same zones as `links`.
     pub(crate) fn widen(&self, links: &[Pair]) -> Vec<Pair> {
         let zone_of = |end| if let Endpoint::Node(node) = end { self.index_of(node) } else { None };
-        let between: SortedSet<_> = links.iter().map(|&(from, to)| (zone_of(from), zone_of(to))).collect();
+        let between: BTreeSet<_> = links.iter().map(|&(from, to)| (zone_of(from), zone_of(to))).collect();
         let nodes = self.list.iter().flat_map(|zone| &zone.nodes).copied().map(Endpoint::Node);
         let ends: Vec<Endpoint> = nodes.chain([Endpoint::Clients]).collect();
         let all = ends.iter().flat_map(|&from| ends.iter().map(move |&to| (from, to)));

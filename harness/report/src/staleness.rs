@@ -4,7 +4,6 @@ use std::ops::Range;
 
 use hearsay_checkers::{ReadCounts, Staleness, Visibility};
 use hearsay_engine::StalenessMeasurement;
-use hearsay_support::OrderBy;
 
 pub(crate) const HEADING: &str = "Staleness";
 pub(crate) const NO_DATA: &str = "no data";
@@ -39,7 +38,7 @@ pub(crate) fn curves(figures: &Staleness) -> Vec<(&'static str, &Visibility)> {
 pub(crate) fn intervals(figures: &Staleness) -> Vec<Range<u64>> {
     let all = figures.without_faults.intervals().chain(figures.with_faults.intervals());
     let mut intervals: Vec<Range<u64>> = all.map(|(interval, _)| interval).collect();
-    intervals.order_by_key(|interval| interval.start);
+    intervals.sort_by_key(|interval| interval.start);
     intervals.dedup();
     intervals
 }

@@ -9,7 +9,6 @@ use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::store::{RunDirectory, load_json};
 use hearsay_report::counted;
-use hearsay_support::OrderBy;
 use serde::Serialize;
 
 use crate::RunsError;
@@ -165,7 +164,7 @@ pub(crate) fn read_store(store: &Path) -> io::Result<Vec<Stored>> {
             });
         }
     }
-    runs.order_by(|a, b| (&b.time, &b.directory).cmp(&(&a.time, &a.directory)));
+    runs.sort_by(|a, b| (&b.time, &b.directory).cmp(&(&a.time, &a.directory)));
     Ok(runs)
 }
 

@@ -1,5 +1,6 @@
 //! Copies a node's disk and puts the copy back, for both FUSE disks and plain directories.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -7,7 +8,6 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use hearsay_support::SortedMap;
 use tempfile::TempDir;
 
 use crate::disk::{Disk, Snapshot};
@@ -72,7 +72,7 @@ fn copy_contents(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Returns the number of regular files that differ between two directories in the property `of`.
 fn count_differences<T: PartialEq>(one: &Path, other: &Path, of: fn(&Path) -> io::Result<T>) -> io::Result<u64> {
-    let describe = |directory: &Path| -> io::Result<SortedMap<PathBuf, T>> {
+    let describe = |directory: &Path| -> io::Result<BTreeMap<PathBuf, T>> {
         let mut files = files_below(directory)?;
         files.retain(|(path, _)| path.symlink_metadata().is_ok_and(|metadata| metadata.is_file()));
         let relative = |path: &Path| path.strip_prefix(directory).expect("the file is in the directory").to_owned();

@@ -1,7 +1,7 @@
 //! The loop that runs one client: wait, record the invocation, send the request, record the
 //! completion.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -10,7 +10,6 @@ use futures::stream::FuturesUnordered;
 use hearsay_engine::UnstartedOperations;
 use hearsay_engine::client::{Next, Sessions};
 use hearsay_plan::PlannedOperation;
-use hearsay_support::SortedMap;
 use tokio::sync::watch;
 
 use super::stop::Stop;
@@ -31,7 +30,7 @@ pub(super) async fn drive<C: Client>(
     let mut operations = VecDeque::new();
     swap_operations(&mut clients[0], &mut operations);
     let mut sessions = Sessions::new(clients.len());
-    let mut free: SortedMap<usize, C> = clients.into_iter().enumerate().collect();
+    let mut free: BTreeMap<usize, C> = clients.into_iter().enumerate().collect();
     let mut calls = FuturesUnordered::new();
 
     loop {

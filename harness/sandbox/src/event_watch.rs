@@ -6,6 +6,7 @@
 //! A thread that waits for a FUSE reply can neither exit nor stop. A kill or a pause therefore sends
 //! its signal first, then calls [`EventWatch::release`], and only then waits for the process.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Instant;
@@ -18,7 +19,6 @@ use hearsay_engine::visible_text;
 use hearsay_faults::{Event, EventMatcher, Trigger};
 use hearsay_plan::Plan;
 use hearsay_plan::subject::Password;
-use hearsay_support::SortedMap;
 use nix::errno::Errno;
 use tokio::sync::Notify;
 
@@ -41,24 +41,24 @@ pub(crate) struct EventWatch {
 
 #[derive(Default)]
 struct State {
-    logs: SortedMap<NodeId, PathBuf>,
+    logs: BTreeMap<NodeId, PathBuf>,
     armed: Option<Armed>,
     /// The start of the workload and the events since then, if they are recorded.
     record: Option<(Instant, Sightings)>,
     /// The lines for which the steps of a scenario wait, by pattern.
-    awaited: SortedMap<String, AwaitedLine>,
+    awaited: BTreeMap<String, AwaitedLine>,
 }
 
 struct AwaitedLine {
     matcher: EventMatcher,
     /// The latest match of each node.
-    latest: SortedMap<NodeId, (Instant, String)>,
+    latest: BTreeMap<NodeId, (Instant, String)>,
 }
 
 struct Armed {
     trigger: Trigger,
     matcher: EventMatcher,
-    counts: SortedMap<NodeId, u32>,
+    counts: BTreeMap<NodeId, u32>,
     firing: Option<(NodeId, Event)>,
     /// Whether the engine knows of the firing.
     is_claimed: bool,
@@ -118,13 +118,13 @@ impl EventWatch {
     pub(crate) fn await_lines<'a>(&self, patterns: impl Iterator<Item = &'a str>) {
         let awaited = |pattern: &str| {
             let matcher = Event::Log(pattern.to_owned()).matcher().ok()?;
-            Some((pattern.to_owned(), AwaitedLine { matcher, latest: SortedMap::new() }))
+            Some((pattern.to_owned(), AwaitedLine { matcher, latest: BTreeMap::new() }))
         };
         self.lock().awaited = patterns.filter_map(awaited).collect();
     }
 
     pub(crate) fn latest_line(&self, node: NodeId, pattern: &str) -> Option<(Instant, String)> {
-        self.lock().awaited.get(&pattern.to_owned())?.latest.get(&node).cloned()
+        self.lock().awaited.get(pattern)?.latest.get(&node).cloned()
     }
 
     pub(crate) fn arm(&self, trigger: &Trigger) -> Result<(), String> {
@@ -135,7 +135,7 @@ impl EventWatch {
         }
 
         let trigger = trigger.clone();
-        let counts = SortedMap::new();
+        let counts = BTreeMap::new();
         self.lock().armed = Some(Armed {
             trigger,
             matcher,

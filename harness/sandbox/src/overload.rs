@@ -182,11 +182,12 @@ impl Measurements {
         }
 
         let milliseconds = |duration: Duration| nanoseconds(duration) / 1_000_000;
-        let mut overload = Overload::default();
-        overload.duration_ms = milliseconds(length);
-        overload.starved_ms = milliseconds(self.starved);
-        overload.longest_stall_ms = milliseconds(self.longest_stall);
-        overload.final_wait_starved = self.delays.extension_exhausted;
+        let overload = Overload {
+            duration_ms: milliseconds(length),
+            starved_ms: milliseconds(self.starved),
+            longest_stall_ms: milliseconds(self.longest_stall),
+            final_wait_starved: self.delays.extension_exhausted,
+        };
         Some(overload)
     }
 }

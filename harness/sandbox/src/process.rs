@@ -31,7 +31,6 @@ use std::{fs, io};
 
 use hearsay_core::NodeId;
 use hearsay_engine::store::log_times::ProcessEvent;
-use hearsay_support::SortedMap;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use tokio::sync::mpsc;
@@ -64,7 +63,7 @@ pub struct Nodes {
 struct Shared {
     place: Arc<dyn Place>,
     factory: CommandFactory,
-    slots: Mutex<SortedMap<NodeId, Slot>>,
+    slots: Mutex<BTreeMap<NodeId, Slot>>,
     ended: Condvar,
     deaths: mpsc::Sender<NodeDied>,
     deaths_dropped: AtomicU64,
@@ -195,7 +194,7 @@ impl Nodes {
     /// The lock is held throughout, so that a kill or a second start of this node waits.
     fn start_locked(
         &self,
-        mut slots: MutexGuard<'_, SortedMap<NodeId, Slot>>,
+        mut slots: MutexGuard<'_, BTreeMap<NodeId, Slot>>,
         node: NodeId,
     ) -> Result<u32, ProcessError> {
         let failed = |what: String| move |source| ProcessError::System { what, node, source };
@@ -546,7 +545,7 @@ impl Nodes {
 }
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, SortedMap<NodeId, Slot>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<NodeId, Slot>> {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,5 +1,6 @@
 //! Samples the resource usage of the nodes' processes, and writes it to `resources.jsonl`.
 
+use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
@@ -8,7 +9,6 @@ use std::time::{Duration, Instant};
 use hearsay_core::NodeId;
 use hearsay_engine::ResourceSample;
 use hearsay_engine::store::{JsonLines, RunDirectory};
-use hearsay_support::SortedMap;
 use procfs::process::{Process, all_processes};
 
 use crate::node_disk::contents;
@@ -65,7 +65,7 @@ fn network_of(pid: u32) -> Option<u64> {
 
 /// Samples the running nodes. Every process in the network namespace of a node belongs to it.
 fn sample_all(nodes: &Nodes, time: u64) -> Vec<ResourceSample> {
-    let mut networks: SortedMap<u64, Vec<u32>> = SortedMap::new();
+    let mut networks: BTreeMap<u64, Vec<u32>> = BTreeMap::new();
     for pid in all_processes().into_iter().flatten().flatten().map(|process| process.pid.cast_unsigned()) {
         if let Some(network) = network_of(pid) {
             networks.entry(network).or_default().push(pid);

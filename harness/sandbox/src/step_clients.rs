@@ -1,14 +1,13 @@
 //! Sends the operations of the steps of a scenario. Each client keeps its session between its steps.
 
 use std::cell::RefCell;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use anyhow::Context;
 use hearsay_engine::client::Next;
 use hearsay_engine::load::Load;
 use hearsay_engine::{StepRequest, StepResponse};
 use hearsay_plan::Plan;
-use hearsay_support::SortedMap;
 
 use crate::recorder::{Line, Recorder};
 use crate::system::Client;
@@ -18,12 +17,12 @@ use crate::testbed::Testbed;
 pub(crate) struct StepClients<T: Testbed> {
     load: Load,
     /// The clients that have no open operation, by slot.
-    idle: RefCell<SortedMap<u64, T::Client>>,
+    idle: RefCell<BTreeMap<u64, T::Client>>,
 }
 
 impl<T: Testbed> StepClients<T> {
     pub(crate) fn new(plan: &Plan) -> StepClients<T> {
-        StepClients { load: Load::from_plan(plan), idle: RefCell::new(SortedMap::new()) }
+        StepClients { load: Load::from_plan(plan), idle: RefCell::new(BTreeMap::new()) }
     }
 
     /// Sends one operation, and records its invocation and its completion.

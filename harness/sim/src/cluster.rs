@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_core::ConfigError;
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, Planted};
 use hearsay_faults::ActionError;
-use hearsay_support::SortedMap;
 
 use crate::connection::{ConnectionId, Party, Side};
 use crate::observe::run_hash::Watch;
@@ -24,7 +23,7 @@ const IN_FLIGHT_MAX: usize = 256;
 #[derive(Debug)]
 pub struct SimulatedCluster {
     world: World,
-    connections: SortedMap<NodeId, ConnectionId>,
+    connections: BTreeMap<NodeId, ConnectionId>,
     calls: u64,
 }
 
@@ -40,7 +39,7 @@ impl SimulatedCluster {
             let started = world.start(node);
             assert!(started, "nothing runs in a new world");
         }
-        Ok(SimulatedCluster { world, connections: SortedMap::new(), calls: 0 })
+        Ok(SimulatedCluster { world, connections: BTreeMap::new(), calls: 0 })
     }
 
     /// Kills a node's process. Its disk is preserved.
@@ -82,7 +81,7 @@ impl SimulatedCluster {
         timeout_ms: u64,
     ) -> Vec<Result<ClientResponse, ActionError>> {
         let nodes: BTreeSet<NodeId> = requests.iter().map(|(node, _)| *node).collect();
-        let unreachable: SortedMap<NodeId, String> =
+        let unreachable: BTreeMap<NodeId, String> =
             nodes.into_iter().filter_map(|node| Some((node, self.connect(node).err()?.0))).collect();
 
         let mut answers = Vec::with_capacity(requests.len());

@@ -10,7 +10,6 @@ use hearsay_core::dissemination::{BroadcastKind, DisseminationConfig, Membership
 use hearsay_core::ring::{Ring, Token, TokenSet};
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Value};
 use hearsay_faults::ActionError;
-use hearsay_support::OrderBy;
 
 use crate::observe::run_hash::Watch;
 use crate::settings::{MILLISECOND, SECOND, Settings};
@@ -264,8 +263,8 @@ pub fn latencies(nodes: u16, beside_repair: bool, seed: u64) -> Result<Latencies
         result.half_back_ms = (world.now() - begun.0) as f64 / MILLISECOND as f64;
     }
 
-    result.metadata_ms.order_by(f64::total_cmp);
-    result.data_ms.order_by(f64::total_cmp);
+    result.metadata_ms.sort_by(f64::total_cmp);
+    result.data_ms.sort_by(f64::total_cmp);
     Ok(result)
 }
 

@@ -1,7 +1,7 @@
 //! Sets up and runs the nodes of a subject in the sandbox, including their files, disks and
 //! processes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
 use std::process::{Child, Command};
 use std::sync::atomic::Ordering;
@@ -29,7 +29,6 @@ use hearsay_sandbox::recorder::Line;
 use hearsay_sandbox::{
     CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Sandbox, System, execute_on,
 };
-use hearsay_support::{SortedMap, SortedSet};
 use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
 
@@ -124,7 +123,7 @@ pub struct Cluster {
     programs: Option<Programs>,
     assertions: Arc<AssertionFiles>,
     plain_disks: Option<String>,
-    volume_notes: SortedSet<String>,
+    volume_notes: BTreeSet<String>,
 }
 
 impl Cluster {
@@ -283,7 +282,7 @@ fn start_command_factory(
     sandbox: &Sandbox,
 ) -> CommandFactory {
     let places = Arc::clone(places);
-    let disks: SortedMap<NodeId, DiskPlace> =
+    let disks: BTreeMap<NodeId, DiskPlace> =
         node_places.iter().map(|(&node, paths)| (node, paths.disk.clone())).collect();
     let last_starts = Mutex::new(BTreeMap::new());
     let scratch = sandbox.scratch().to_owned();

@@ -1,11 +1,11 @@
 //! Reads keys at single nodes, so that a step of a scenario can compare their copies.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_engine::{Copies, Item, NO_VALUE, Reply, Topic};
 use hearsay_faults::ActionError;
-use hearsay_support::SortedMap;
 use hearsay_workloads::Level;
 use serde_json::Value;
 
@@ -26,7 +26,7 @@ impl Inspector {
             Reply::Items(items) => items,
             Reply::Silent(reason) | Reply::Invalid(reason) => return Err(ActionError(reason)),
         };
-        let mut values: SortedMap<String, Vec<u64>> = keys.iter().map(|key| ((*key).to_owned(), Vec::new())).collect();
+        let mut values: BTreeMap<String, Vec<u64>> = keys.iter().map(|key| ((*key).to_owned(), Vec::new())).collect();
         for item in items {
             match item {
                 Item::Value(key, value) => values.entry(key).or_default().push(value),

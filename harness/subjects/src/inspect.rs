@@ -1,12 +1,12 @@
 //! Asks a subject's nodes for their local state through its client program: the members that a node
 //! considers alive, the messages that it has delivered, the values in its replica, or its pending work.
 
+use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_engine::{Item, Reply, ReplyError, Topic};
-use hearsay_support::SortedMap;
 use hearsay_workloads::{Level, NEWS};
 use serde_json::Value;
 
@@ -22,11 +22,11 @@ use crate::request::{NOT_A_REPLICA, Request};
 /// Polls nodes over one session each, which is kept between polls.
 #[derive(Default)]
 pub(crate) struct Inspector {
-    idle: Mutex<SortedMap<NodeId, Box<dyn Session>>>,
+    idle: Mutex<BTreeMap<NodeId, Box<dyn Session>>>,
 }
 
 impl Inspector {
-    fn idle(&self) -> MutexGuard<'_, SortedMap<NodeId, Box<dyn Session>>> {
+    fn idle(&self) -> MutexGuard<'_, BTreeMap<NodeId, Box<dyn Session>>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -5,7 +5,6 @@ use std::time::Duration;
 use futures::future::join_all;
 use hearsay_core::NodeId;
 use hearsay_plan::{Plan, Speed};
-use hearsay_support::OrderBy;
 use hearsay_workloads::{DataType, WorkloadSpec};
 use tokio::time::Instant;
 
@@ -150,6 +149,6 @@ impl TimedClient<'_> {
 }
 
 fn median(mut latencies: Vec<Duration>) -> Option<Duration> {
-    latencies.order_by_key(|latency| *latency);
+    latencies.sort_by_key(|latency| *latency);
     latencies.get(latencies.len() / 2).copied()
 }

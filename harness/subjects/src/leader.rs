@@ -3,13 +3,13 @@
 //! A deposed leader may still name itself, and a paused node does not answer. The leader is
 //! therefore the node that most nodes name.
 
+use std::collections::BTreeMap;
 use std::future::ready;
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use hearsay_core::NodeId;
-use hearsay_support::SortedMap;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// Asks every member, and returns the node with the most votes.
@@ -20,7 +20,7 @@ where
     F: Future<Output = Option<String>>,
 {
     let mut answers: FuturesUnordered<F> = members.iter().map(|(node, _)| ask(*node)).collect();
-    let mut votes: SortedMap<NodeId, usize> = SortedMap::new();
+    let mut votes: BTreeMap<NodeId, usize> = BTreeMap::new();
     while let Some(answer) = answers.next().await {
         let Some(leader) = answer.and_then(|answer| named_member(members, &answer)) else { continue };
         let count = votes.entry(leader).or_default();

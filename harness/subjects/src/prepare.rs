@@ -1,9 +1,10 @@
 //! Fetches the container images of a plan, and checks that the programs of its faults exist.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use hearsay_plan::subject::{Command, IN_IMAGE, Role, RunOn};
 use hearsay_plan::{Plan, Subject};
 use hearsay_sandbox::image::{self, Image};
-use hearsay_support::{SortedMap, SortedSet};
 
 use crate::installed::is_installed;
 use crate::node_command::main_arguments;
@@ -25,10 +26,10 @@ pub fn prepare(plan: &Plan, announce: impl Fn(&str)) -> Result<(), PrepareError>
     crate::programs::check_installed(plan, &subject).map_err(PrepareError)?;
     let password = subject.password().ok().flatten();
     let redact = |text: &str| password.as_ref().map_or_else(|| text.to_owned(), |password| password.redact(text));
-    let faults: SortedSet<&str> = plan.faults.iter().filter_map(|planned| planned.fault.custom_name()).collect();
+    let faults: BTreeSet<&str> = plan.faults.iter().filter_map(|planned| planned.fault.custom_name()).collect();
 
     let mut roles = subject.roles.iter().map(|(_, role)| role);
-    let mut images: SortedMap<String, Image> = SortedMap::new();
+    let mut images: BTreeMap<String, Image> = BTreeMap::new();
     for original in subject.for_each_role() {
         let role = roles.next();
         let upgraded = if has_upgrade(plan) { original.upgraded() } else { None };
@@ -53,7 +54,7 @@ fn check_programs(
     subject: &Subject,
     role: Option<&Role>,
     image: Option<(&str, &Image)>,
-    faults: &SortedSet<&str>,
+    faults: &BTreeSet<&str>,
 ) -> Result<(), String> {
     let start = main_arguments(image.map(|(_, image)| image), subject.start.clone());
     if let Some((reference, _)) = image

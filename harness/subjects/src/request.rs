@@ -5,7 +5,6 @@ use std::sync::{Mutex, PoisonError};
 
 use hearsay_checkers::export;
 use hearsay_checkers::record::Datum;
-use hearsay_support::OrderBy;
 use hearsay_workloads::{Action, CustomSpec, DELETE_RANGE, DataOperation, Level, WorkloadSpec};
 use serde_json::Value;
 
@@ -213,7 +212,7 @@ pub(crate) fn datum(value: &Value) -> Datum {
         Value::Array(items) => Datum::List(items.iter().map(datum).collect()),
         Value::Object(entries) => {
             let mut entries: Vec<_> = entries.iter().map(|(key, value)| (Datum::text(key), datum(value))).collect();
-            entries.order_by(|a, b| a.0.cmp(&b.0));
+            entries.sort_by(|a, b| a.0.cmp(&b.0));
             Datum::Map(entries)
         }
     }

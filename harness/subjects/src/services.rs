@@ -1,5 +1,6 @@
 //! Starts the nodes in the order of `depends_on`, waits for the jobs, and runs `health_check`.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::{Duration, Instant};
 
@@ -9,7 +10,6 @@ use hearsay_faults::Endpoint;
 use hearsay_plan::subject::StartCondition;
 use hearsay_plan::{Fault, Plan};
 use hearsay_sandbox::{Network, Nodes, ProcessError};
-use hearsay_support::{SortedMap, SortedSet};
 
 use crate::custom_faults::{FAILURE_CHARACTERS_MAX, quote};
 use crate::group::Group;
@@ -47,7 +47,7 @@ pub(crate) fn start_independent(places: &Places, nodes: &Nodes, network: &Networ
 }
 
 /// Returns a note for each shared volume that a planned fault on its node's disk does not reach.
-pub(crate) fn notes_on_shared_volumes(plan: &Plan, places: &Places) -> SortedSet<String> {
+pub(crate) fn notes_on_shared_volumes(plan: &Plan, places: &Places) -> BTreeSet<String> {
     let affects_disks =
         |fault: &&Fault| fault.needs_disks() || !fault.empties().is_empty() || matches!(fault, Fault::PowerCut { .. });
     let nodes = plan.faults.iter().map(|planned| &planned.fault).filter(affects_disks).flat_map(Fault::processes);
@@ -71,11 +71,11 @@ impl SubjectOperator {
     pub(crate) async fn start_in_order(&self, within: Duration) -> Result<(), StartError> {
         let subject = &self.places.subject;
         let all = || self.places.members.all.iter().map(|(node, _)| *node);
-        let mut waiting: SortedMap<_, _> = all().map(|node| (node, subject.dependencies_of(node))).collect();
+        let mut waiting: BTreeMap<_, _> = all().map(|node| (node, subject.dependencies_of(node))).collect();
         waiting.retain(|_, dependencies| !dependencies.is_empty());
 
         let needed = waiting.values().flatten().filter(|(_, condition)| *condition != StartCondition::Started);
-        let mut awaited: SortedSet<NodeId> = needed.map(|(node, _)| *node).chain(subject.job_nodes()).collect();
+        let mut awaited: BTreeSet<NodeId> = needed.map(|(node, _)| *node).chain(subject.job_nodes()).collect();
         // An image fills its volumes at its first start. With `setup`, it may become ready only later.
         let has_volumes = |node: &NodeId| subject.role_of(*node).is_some_and(|(_, role)| role.volumes.is_some());
         awaited.extend(all().filter(|node| subject.setup.is_empty() && has_volumes(node)));
@@ -84,7 +84,7 @@ impl SubjectOperator {
         }
 
         let mut deadline = Instant::now() + within;
-        let mut passing_since = SortedMap::new();
+        let mut passing_since = BTreeMap::new();
         while !waiting.is_empty() || !awaited.is_empty() {
             let is_met = |(node, condition): &(NodeId, StartCondition)| {
                 self.nodes.starts(*node) > 0 && (*condition == StartCondition::Started || !awaited.contains(node))

@@ -1,8 +1,8 @@
 //! Waits for the replicas of an eventually consistent system to converge before the final reads.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hearsay_support::SortedSet;
 use serde_json::Value;
 
 /// Polls the nodes every `interval` until they agree, for at most `within`. `read_all` returns each
@@ -16,7 +16,7 @@ pub(crate) async fn until_equal(
         let mut before = None;
         loop {
             let normalize = |values: Option<Vec<Value>>| Some(values?.iter().map(sorted).collect::<Vec<_>>());
-            let states: Option<SortedSet<_>> = read_all().await.into_iter().map(normalize).collect();
+            let states: Option<BTreeSet<_>> = read_all().await.into_iter().map(normalize).collect();
             let states = states.filter(|states| states.len() == 1);
             // Require the same result twice, because a write that no node has yet may still be in
             // flight.

@@ -1,11 +1,11 @@
 //! Switches nodes to their upgraded version, and describes the versions and images for the report.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_engine::escape_controls;
-use hearsay_support::SortedSet;
 
 use crate::group::Group;
 use crate::node_command::helper_command;
@@ -65,7 +65,7 @@ impl SubjectOperator {
         let describe = |version: &Version| {
             Some(format!("image: {} ({})", version.subject.image.as_ref()?, version.image.as_ref()?.image().digest()))
         };
-        let mut notes = Vec::from_iter(versions.filter_map(describe).collect::<SortedSet<_>>());
+        let mut notes = Vec::from_iter(versions.filter_map(describe).collect::<BTreeSet<_>>());
         // Without an image, the command line runs the `version` command on the host.
         if self.places.subject.image.is_some() && !self.places.subject.version.is_empty() {
             let version = self.describe_version(self.places.members.initial()[0].0, false).await;

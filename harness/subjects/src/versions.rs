@@ -1,5 +1,6 @@
 //! The original and the upgraded version of each node, with their container images.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -8,12 +9,11 @@ use hearsay_plan::subject::Role;
 use hearsay_plan::{Fault, Plan, Subject};
 use hearsay_sandbox::Sandbox;
 use hearsay_sandbox::image::{self, ImageRoot};
-use hearsay_support::SortedMap;
 
 use crate::latest::Latest;
 
 /// The description of each version that has been looked up, by its `version` command and its image.
-pub(crate) type KnownVersions = tokio::sync::Mutex<SortedMap<(Vec<String>, Option<String>), Option<String>>>;
+pub(crate) type KnownVersions = tokio::sync::Mutex<BTreeMap<(Vec<String>, Option<String>), Option<String>>>;
 
 /// One version of a node.
 #[derive(Debug)]

@@ -7,7 +7,7 @@
 //! one of the two row IDs is present. In a serializable database, at most one insert per key
 //! commits. Indeterminate inserts do not count as committed.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;
@@ -67,7 +67,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 
 /// Reports the keys for which more than one insert committed.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
-    let mut by_key: SortedMap<&Datum, Vec<&RecordedOperation<'_>>> = SortedMap::new();
+    let mut by_key: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
     for insert in operations {
         if let Some(key) = key_of(insert.key(), insert.argument()) {
             by_key.entry(key).or_default().push(insert);

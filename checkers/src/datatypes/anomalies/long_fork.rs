@@ -6,7 +6,7 @@
 //! break the chain are a long fork. The verdict is unknown if a key is written twice or read with
 //! two values, or if no group was read twice.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;
@@ -49,12 +49,12 @@ type State<'d> = Vec<(&'d Datum, &'d Datum)>;
 /// chain.
 fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
     // For each group of keys, the distinct results, each with the first read that returned it.
-    let mut groups: SortedMap<Vec<&Datum>, SortedMap<State<'_>, &RecordedOperation<'_>>> = SortedMap::new();
-    let mut written: SortedMap<&Datum, &RecordedOperation<'_>> = SortedMap::new();
+    let mut groups: BTreeMap<Vec<&Datum>, BTreeMap<State<'_>, &RecordedOperation<'_>>> = BTreeMap::new();
+    let mut written: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     let mut reads = 0_u64;
     let mut others = 0_u64;
     // The number of reads of each group, including reads with equal results.
-    let mut reads_of: SortedMap<Vec<&Datum>, u64> = SortedMap::new();
+    let mut reads_of: BTreeMap<Vec<&Datum>, u64> = BTreeMap::new();
 
     for operation in operations {
         let Some(all) = micro_operations(operation.value()).filter(|all| !all.is_empty()) else { continue };
@@ -62,7 +62,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             if operation.is_ok() {
                 reads += 1;
                 let mut state: State<'_> = all.iter().map(|(_, key, value)| (*key, *value)).collect();
-                state.order_by(Ord::cmp);
+                state.sort_by(Ord::cmp);
                 state.dedup();
                 let keys: Vec<&Datum> = state.iter().map(|(key, _)| *key).collect();
                 *reads_of.entry(keys.clone()).or_default() += 1;
@@ -100,7 +100,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         let seen = |state: &State<'_>| state.iter().filter(|(_, value)| !value.is_nil()).count();
         let mut chain: Vec<(&State<'_>, &RecordedOperation<'_>)> =
             states.iter().map(|(state, read)| (state, *read)).collect();
-        chain.order_by_pair(|(state, read)| (seen(state) as u64, read.began.into()));
+        chain.sort_by_cached_key(|(state, read)| (seen(state) as u64, read.began));
         for pair in chain.windows(2) {
             let (fewer, first) = pair[0];
             let (more, second) = pair[1];

@@ -14,8 +14,6 @@
 //! If the increments return values, [`crate::datatypes::counters::increments`] checks the history
 //! instead. A counter that clients also set, reset or delete must be [`linearizable`].
 
-use hearsay_support::OrderBy;
-
 use super::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
 use super::{increments, linearizable};
 use crate::checker::case::Case;
@@ -299,7 +297,7 @@ pub(super) fn check_key(operations: &[RecordedOperation<'_>], initial: i128, mut
             events.push((operation.ended.expect("a successful operation has ended"), 2, Event::AddEnds(amount)));
         }
     }
-    events.order_by_key(|(position, order, _)| (u64::from(*position), u64::from(*order)));
+    events.sort_by_key(|(position, order, _)| (u64::from(*position), u64::from(*order)));
 
     let wrong = find_wrong_reads(&events, &reads, &mut verdict);
     let kind = |&(at, lowest, highest): &WrongRead| match reads[at].1 {

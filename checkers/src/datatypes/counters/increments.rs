@@ -8,7 +8,7 @@
 //! increments: the result 5 belongs to the fifth increment, or to a read between the fifth and the
 //! sixth. That check takes O(n log n) time. Other amounts use the linearizability search.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::counter::{CHECKER, change, has_assignments};
 use super::linearizable;
@@ -211,10 +211,10 @@ pub(super) fn check_by_position(
     let indeterminate =
         operations.iter().filter(|operation| is_increment(operation) && operation.outcome == Outcome::Info);
     let mut indeterminate: Vec<u32> = indeterminate.map(|operation| operation.began).collect();
-    indeterminate.order_by(Ord::cmp);
+    indeterminate.sort_by(Ord::cmp);
 
     let below_start = format!("The value is too low for a counter that starts at {}.", convention.initial);
-    let mut increments: SortedMap<i128, Observation<'_, '_>> = SortedMap::new();
+    let mut increments: BTreeMap<i128, Observation<'_, '_>> = BTreeMap::new();
     // Each entry has the kind of violation, the operations involved, and an explanation.
     let mut violations: Vec<(&str, Vec<Observation<'_, '_>>, &str)> = Vec::new();
     for increment in observations.iter().filter(|observation| !observation.is_read) {
@@ -225,7 +225,7 @@ pub(super) fn check_by_position(
 
     let counts: Vec<i128> = increments.into_keys().collect();
     let mut by_end = observations.clone();
-    by_end.order_by_key(|observation| observation.operation.ended);
+    by_end.sort_by_key(|observation| observation.operation.ended);
     let mut by_end = by_end.into_iter().peekable();
     // The highest position among the operations that completed before the current one began.
     let mut highest: Option<Observation<'_, '_>> = None;

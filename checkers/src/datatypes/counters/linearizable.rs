@@ -6,8 +6,6 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_support::OrderBy;
-
 use super::counter::{self, CHECKER, assigned, change, is_assignment};
 use super::increments::{self, Convention};
 use crate::checker::case::Case;
@@ -49,7 +47,7 @@ fn check_key(
 ) -> Verdict {
     let mut operations = operations.to_vec();
     operations.retain(|op| op.is_ok() || (op.outcome == Outcome::Info && !is_read(op.f())));
-    operations.order_by_key(|op| op.began);
+    operations.sort_by_key(|op| op.began);
 
     let grows = |op: &RecordedOperation<'_>| amount(op).is_none_or(|amount| amount >= 0) && Condition::of(op).is_none();
     let model = Counter { totals, only_grows: operations.iter().all(grows) };
@@ -209,7 +207,7 @@ fn find_conflicting_reads(operations: &[RecordedOperation<'_>], initial: i128, d
                 {
                     let part = amount.min(seen - progress);
                     pending.extend((part < amount).then_some((add, amount - part)));
-                    progress = progress + part;
+                    progress += part;
                     witness = Some(op);
                 }
             }

@@ -55,7 +55,6 @@ impl Sums {
         }
 
         // The stable sort merges the two ascending halves in linear time.
-        #[expect(clippy::disallowed_methods, reason = "this sort is in an inner loop")]
         self.ranges.sort_by_key(|range| range.0);
         self.ranges.dedup_by(|next, range| {
             let touches = next.0 <= range.1 + self.unit;

@@ -26,7 +26,7 @@
 //! none. Latency runs from the start of the publish to each delivery. The verdict is unknown if
 //! nothing was delivered or fewer than two nodes are known.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checker::case::Case;
 use crate::checker::vocabulary::{Signature, Vocabulary};
@@ -87,19 +87,19 @@ struct Message<'r> {
 /// The publishes, deliveries and crashes of a history.
 #[derive(Default)]
 struct Broadcast<'r> {
-    messages: SortedMap<&'r Datum, Message<'r>>,
+    messages: BTreeMap<&'r Datum, Message<'r>>,
     /// The position and record of the first delivery, by message and node.
-    deliveries: SortedMap<&'r Datum, SortedMap<String, (usize, &'r Record)>>,
-    nodes: SortedSet<String>,
-    crashed: SortedSet<String>,
+    deliveries: BTreeMap<&'r Datum, BTreeMap<String, (usize, &'r Record)>>,
+    nodes: BTreeSet<String>,
+    crashed: BTreeSet<String>,
     /// The position of the last `joined` record of each node.
-    joined: SortedMap<&'r str, usize>,
+    joined: BTreeMap<&'r str, usize>,
     /// Duplicate deliveries: the message, its first delivery and the repeated delivery.
     duplicates: Vec<(&'r Datum, &'r Record, &'r Record)>,
     /// The total number of deliveries.
     delivered: u64,
     /// The highest hop count with which each message was delivered.
-    hops: SortedMap<&'r Datum, i64>,
+    hops: BTreeMap<&'r Datum, i64>,
 }
 
 /// Returns the record's node, or its process if it has none.
@@ -210,7 +210,7 @@ impl<'r> Broadcast<'r> {
         // A correct node must deliver its own acknowledged messages, and any that another node did.
         let mut validity_violations = Vec::new();
         let mut agreement_violations = Vec::new();
-        let no_deliveries = SortedMap::new();
+        let no_deliveries = BTreeMap::new();
         for (message, published) in &self.messages {
             let deliverers = self.deliveries.get(message).unwrap_or(&no_deliveries);
             for node in correct.iter().filter(|node| !deliverers.contains_key(node.as_str())) {

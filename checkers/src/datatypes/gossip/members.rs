@@ -1,6 +1,6 @@
 //! Parses member lists, whose entries may have a status.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::checker::shape::is_composite;
 use crate::history::recording::datum::Datum;
@@ -53,7 +53,7 @@ pub(super) fn parse(value: &Datum) -> Option<Vec<(String, Status<'_>)>> {
     let mut members = if list.is_nil() { Vec::new() } else { entries(list)? };
 
     // The name of another list, such as `dead` or `suspect`, is the status of its nodes.
-    let mut others = SortedMap::new();
+    let mut others = BTreeMap::new();
     for (field, other) in value.entries()?.iter().filter(|(_, other)| !std::ptr::eq(other, list)) {
         let nodes = other.items().unwrap_or_default().iter().filter_map(entry);
         others.extend(nodes.map(|(node, _)| (node, Status::of(field))));

@@ -26,9 +26,7 @@
 //! *symmetric* if each node appears in the active views of all its active peers. The *in-degree* of
 //! a node is the number of active views that contain it.
 
-use std::collections::VecDeque;
-
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::members::{self, Status, name};
 use crate::checker::case::Case;
@@ -70,7 +68,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
             "This model needs a history of general operations and values, and the input has none.",
         );
     };
-    let verdict = check_views(recording, &options.data, &SortedSet::new());
+    let verdict = check_views(recording, &options.data, &BTreeSet::new());
     if verdict.judgement != Judgement::Violated {
         return verdict;
     }
@@ -93,8 +91,8 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
 /// Returns the nodes that did not answer their last request, that do not list themselves as alive,
 /// or that by their times missed the last round of samples and are not in the newest view.
-fn possibly_stopped(recording: &Recording) -> SortedSet<String> {
-    let mut replies: SortedMap<String, Vec<usize>> = SortedMap::new();
+fn possibly_stopped(recording: &Recording) -> BTreeSet<String> {
+    let mut replies: BTreeMap<String, Vec<usize>> = BTreeMap::new();
     for (at, record) in recording.records.iter().enumerate() {
         if &*record.f == "view" && record.kind != EventType::Invoke {
             replies.entry(node_of(record)).or_default().push(at);
@@ -137,7 +135,7 @@ struct Sample<'r> {
     active: Vec<String>,
     passive: Vec<String>,
     /// The peers that may or may not be active, each with its status.
-    unclear: SortedMap<String, &'r Datum>,
+    unclear: BTreeMap<String, &'r Datum>,
     is_member_list: bool,
     /// Whether the sample lists the entire cluster, and not only some neighbors.
     is_full: bool,
@@ -159,7 +157,7 @@ impl<'r> Sample<'r> {
         let is_member_list = active.or(passive).is_none() && !value.entries().is_some_and(<[_]>::is_empty);
         let active = names(active)?;
         let passive = names(passive)?;
-        let unclear = SortedMap::new();
+        let unclear = BTreeMap::new();
         let is_full = is_member_list && members::has_statuses(value);
         let mut sample = Sample { record, is_full, active, passive, unclear, is_member_list, may_have_left: false };
 
@@ -192,11 +190,11 @@ fn node_of(record: &Record) -> String {
 
 /// Checks each sample by itself, and then checks and measures the graph of the last active views.
 /// The graph omits the `stopped` nodes.
-fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet<String>) -> Verdict {
+fn check_views(recording: &Recording, options: &DataOptions, stopped: &BTreeSet<String>) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
-    let mut last: SortedMap<String, Sample<'_>> = SortedMap::new();
+    let mut last: BTreeMap<String, Sample<'_>> = BTreeMap::new();
     let mut samples = 0_u64;
-    let mut crashed = SortedMap::new();
+    let mut crashed = BTreeMap::new();
     let mut malformed = None;
     let mut violations = Violations { verdict: &mut verdict, message: None };
     for record in &recording.records {
@@ -227,11 +225,11 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet
 
     last.retain(|node, _| !stopped.contains(node));
     let nodes: Vec<&String> = last.keys().collect();
-    let index: SortedMap<&str, usize> = nodes.iter().enumerate().map(|(at, node)| (node.as_str(), at)).collect();
+    let index: BTreeMap<&str, usize> = nodes.iter().enumerate().map(|(at, node)| (node.as_str(), at)).collect();
     let mut in_degree = vec![0_u64; nodes.len()];
-    let mut neighbors: Vec<SortedSet<usize>> = vec![SortedSet::new(); nodes.len()];
-    let mut unsampled: SortedSet<&str> = SortedSet::new();
-    let links: SortedSet<(&String, &String)> =
+    let mut neighbors: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); nodes.len()];
+    let mut unsampled: BTreeSet<&str> = BTreeSet::new();
+    let links: BTreeSet<(&String, &String)> =
         last.iter().flat_map(|(node, sample)| sample.possible_peers().map(move |peer| (node, peer))).collect();
     for (at, (node, sample)) in last.iter().enumerate() {
         for peer in sample.possible_peers() {
@@ -320,7 +318,7 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &SortedSet
 }
 
 /// Records the in-degrees, clustering and path lengths of the graph of active views.
-fn measure_graph(in_degree: &[u64], neighbors: &[SortedSet<usize>], verdict: &mut Verdict) {
+fn measure_graph(in_degree: &[u64], neighbors: &[BTreeSet<usize>], verdict: &mut Verdict) {
     if !in_degree.is_empty() {
         let mean = in_degree.iter().sum::<u64>() as f64 / in_degree.len() as f64;
         verdict.count("in_degree_min", in_degree.iter().copied().min().unwrap_or_default());
@@ -335,7 +333,7 @@ fn measure_graph(in_degree: &[u64], neighbors: &[SortedSet<usize>], verdict: &mu
 }
 
 /// Returns the verdict for valid views, which holds only if at least two nodes reported.
-fn conclude_without_violations(samples: u64, last: &SortedMap<String, Sample<'_>>, verdict: Verdict) -> Verdict {
+fn conclude_without_violations(samples: u64, last: &BTreeMap<String, Sample<'_>>, verdict: Verdict) -> Verdict {
     for (node, sample) in last {
         if let Some((peer, status)) = sample.unclear.iter().find(|(peer, _)| last.contains_key(*peer)) {
             let reason = format!(
@@ -391,9 +389,9 @@ impl Violations<'_> {
 
     /// Finds the members that are alive in one full list and not in another. A list that is older than
     /// the crash of a member, whose index is in `crashed`, says nothing about that member.
-    fn disagreements(&mut self, last: &SortedMap<String, Sample<'_>>, crashed: &SortedMap<String, u64>) {
-        let is_named: SortedSet<&String> = last.values().flat_map(Sample::possible_peers).collect();
-        let mut witnesses = SortedMap::new();
+    fn disagreements(&mut self, last: &BTreeMap<String, Sample<'_>>, crashed: &BTreeMap<String, u64>) {
+        let is_named: BTreeSet<&String> = last.values().flat_map(Sample::possible_peers).collect();
+        let mut witnesses = BTreeMap::new();
         for (node, sample) in last {
             let own = Some(node).filter(|node| !sample.may_have_left && is_named.contains(node));
             for member in
@@ -404,7 +402,7 @@ impl Violations<'_> {
         }
 
         for (node, sample) in last {
-            let listed: SortedSet<&String> = sample.possible_peers().chain([node]).collect();
+            let listed: BTreeSet<&String> = sample.possible_peers().chain([node]).collect();
             if let Some((member, witness)) = witnesses.iter().find(|(member, _)| !listed.contains(*member)) {
                 let other = last[*witness].record;
                 let message = format!(
@@ -430,7 +428,7 @@ impl Violations<'_> {
             if view.iter().any(|peer| peer == node) {
                 self.found("self", &[sample.record], format!("Node {node} has itself in its {part} view ({index})."));
             }
-            let mut once = SortedSet::new();
+            let mut once = BTreeSet::new();
             if let Some(twice) = view.iter().find(|peer| !once.insert(peer.as_str())) {
                 self.found(
                     "twice",
@@ -455,7 +453,7 @@ impl Violations<'_> {
 }
 
 /// Returns the connected components of an undirected graph.
-fn components(neighbors: &[SortedSet<usize>]) -> Vec<Vec<usize>> {
+fn components(neighbors: &[BTreeSet<usize>]) -> Vec<Vec<usize>> {
     let mut seen = vec![false; neighbors.len()];
     let mut components = Vec::new();
     for start in 0..neighbors.len() {
@@ -479,8 +477,8 @@ fn components(neighbors: &[SortedSet<usize>]) -> Vec<Vec<usize>> {
 
 /// Returns the clustering coefficient: the mean fraction of a node's neighbor pairs that are
 /// linked.
-fn clustering(neighbors: &[SortedSet<usize>]) -> f64 {
-    let coefficient = |peers: &SortedSet<usize>| {
+fn clustering(neighbors: &[BTreeSet<usize>]) -> f64 {
+    let coefficient = |peers: &BTreeSet<usize>| {
         let peers: Vec<usize> = peers.iter().copied().take(CLUSTERING_PEERS_MAX).collect();
         let pairs = peers.len() * peers.len().saturating_sub(1) / 2;
         let linked = peers
@@ -494,7 +492,7 @@ fn clustering(neighbors: &[SortedSet<usize>]) -> f64 {
 
 /// Returns the mean and the maximum distance between nodes that can reach each other. Returns
 /// `None` if there is no such pair.
-fn path_length(neighbors: &[SortedSet<usize>]) -> Option<(f64, u64)> {
+fn path_length(neighbors: &[BTreeSet<usize>]) -> Option<(f64, u64)> {
     let step = neighbors.len().div_ceil(PATH_SOURCES_MAX).max(1);
     let mut sum = 0_u64;
     let mut pairs = 0_u64;
@@ -507,8 +505,8 @@ fn path_length(neighbors: &[SortedSet<usize>]) -> Option<(f64, u64)> {
             for peer in &neighbors[at] {
                 if distance[*peer] == u64::MAX {
                     distance[*peer] = distance[at] + 1;
-                    sum = sum + distance[*peer];
-                    pairs = pairs + 1;
+                    sum += distance[*peer];
+                    pairs += 1;
                     longest = longest.max(distance[*peer]);
                     queue.push_back(*peer);
                 }

@@ -7,7 +7,7 @@
 //!
 //! An imported history may instead have the revision of each operation in a field of its own.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, IDLE_KEYS, operation_label};
@@ -75,14 +75,14 @@ fn field(operation: &RecordedOperation<'_>) -> Option<i64> {
 /// Keeps the operations whose field has the revision of the store, and not that of their key.
 fn with_store_revisions(mut operations: Vec<RecordedOperation<'_>>) -> Vec<RecordedOperation<'_>> {
     let writes = || operations.iter().filter(|operation| !is_read(operation.f()) && operation.f() != "revision");
-    let first_revisions: SortedMap<_, _> = writes().rev().map(|write| (write.key(), field(write))).collect();
+    let first_revisions: BTreeMap<_, _> = writes().rev().map(|write| (write.key(), field(write))).collect();
     if first_revisions.len() > 1 && first_revisions.values().all(|revision| *revision == Some(1)) {
         return Vec::new();
     }
 
     // A read may report when its key last changed. It reports the store's revision if that revision
     // belongs to a write of another key.
-    let keys: SortedMap<_, _> = writes().map(|write| (field(write), write.key())).collect();
+    let keys: BTreeMap<_, _> = writes().map(|write| (field(write), write.key())).collect();
     let mut reads = operations.iter().filter(|operation| is_read(operation.f()));
     if !reads.any(|read| keys.get(&field(read)).is_some_and(|key| *key != read.key())) {
         operations.retain(|operation| !is_read(operation.f()));
@@ -110,7 +110,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     };
 
     let mut by_end = revisions.clone();
-    by_end.order_by_key(|(_, operation)| operation.ended.map(u64::from));
+    by_end.sort_by_key(|(_, operation)| operation.ended.map(u64::from));
     let mut by_end = by_end.into_iter().peekable();
     let mut highest = None;
     let mut first_violation = None;

@@ -3,7 +3,7 @@
 //! A change must replace the result of the read that directly precedes it. It may replace any other value that its
 //! client has seen. A delete without such a read may remove any value, and so may a change after an unanswered read.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::checker::read_results::is_read;
 use crate::checker::semantics::Semantics;
@@ -18,11 +18,11 @@ type Operation<'o, 'r> = &'o RecordedOperation<'r>;
 #[derive(Default)]
 pub(super) struct Replacements<'o, 'r> {
     /// The acknowledged change that was the first to replace a value of a key.
-    certain: SortedMap<(&'r str, i64), Operation<'o, 'r>>,
+    certain: BTreeMap<(&'r str, i64), Operation<'o, 'r>>,
     /// The position at which the first change began whose client had seen a value of a key.
-    possible: SortedMap<(&'r str, i64), u32>,
+    possible: BTreeMap<(&'r str, i64), u32>,
     /// The changes of each key that may remove any value.
-    blind: SortedMap<&'r str, Vec<Operation<'o, 'r>>>,
+    blind: BTreeMap<&'r str, Vec<Operation<'o, 'r>>>,
 }
 
 /// The knowledge of one client about one key.
@@ -62,8 +62,8 @@ impl<'o, 'r> Replacements<'o, 'r> {
         let slots = semantics.context_slots?.max(1);
         let session = |it: Operation<'_, '_>| semantics.sessions.get(&it.index()).copied().unwrap_or(it.client());
         let mut replacements = Replacements::default();
-        let mut contexts: SortedMap<(u64, &str), Context<'_, '_>> = SortedMap::new();
-        let mut scans: SortedMap<u64, Scans> = SortedMap::new();
+        let mut contexts: BTreeMap<(u64, &str), Context<'_, '_>> = BTreeMap::new();
+        let mut scans: BTreeMap<u64, Scans> = BTreeMap::new();
         for operation in operations {
             let Some(key) = operation.key().and_then(Datum::as_name) else { continue };
             let client = operation.client().0 % slots;

@@ -25,8 +25,6 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use hearsay_support::SortedMap;
-
 use super::scanned_siblings::{Replacements, siblings_of};
 use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
@@ -148,7 +146,7 @@ pub(crate) fn check(case: &Case, options: &CheckOptions, semantics: &Semantics) 
         let last_key = if rows.len() >= limit { rows.last().map(|(key, _)| *key) } else { None };
         let in_range = changes_by_key.range(prefix..).take_while(|(key, _)| key.starts_with(prefix));
         let in_range = in_range.filter(|(key, _)| limit > 0 && last_key.is_none_or(|last_key| **key <= last_key));
-        let returned: SortedMap<&str, &Datum> = rows.iter().copied().collect();
+        let returned: BTreeMap<&str, &Datum> = rows.iter().copied().collect();
         for (key, changes) in in_range {
             let ended = scan.ended.expect("a successful scan has ended");
             let values = returned.get(key).map(|&value| match options.siblings {
@@ -267,7 +265,7 @@ fn find_surviving_write<'c, 'o, 'r>(
 /// Counts the violations by kind and explains the first of each kind.
 fn report_violations(violations: &[Violation<'_, '_>], verdict: &mut Verdict) {
     verdict.judgement = Judgement::Violated;
-    let mut kinds: SortedMap<&str, u64> = SortedMap::new();
+    let mut kinds: BTreeMap<&str, u64> = BTreeMap::new();
     for violation in violations {
         *kinds.entry(violation.kind).or_default() += 1;
     }

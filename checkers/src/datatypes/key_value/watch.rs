@@ -19,7 +19,7 @@
 mod deletes;
 mod stalls;
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checker::case::Case;
 use crate::checker::per_key::{self, operation_label};
@@ -118,7 +118,7 @@ struct Fork<'o, 'r> {
 struct Changes<'o, 'r> {
     all: Vec<Change<'o, 'r>>,
     /// Which changes each process saw.
-    seen_by: SortedSet<(ProcessId, u32)>,
+    seen_by: BTreeSet<(ProcessId, u32)>,
     forks: Vec<Fork<'o, 'r>>,
     /// The number of times that a process saw one change after another.
     links: u64,
@@ -149,9 +149,9 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
     let writes = all.len() as u64;
     // Other functions may write, too.
     let are_all_known = writes > 0 && operations.iter().all(has_known_function);
-    let mut changes = Changes { all, seen_by: SortedSet::new(), forks: Vec::new(), links: 0 };
+    let mut changes = Changes { all, seen_by: BTreeSet::new(), forks: Vec::new(), links: 0 };
     let mut violations: Vec<Violation<'_, '_>> = Vec::new();
-    let mut last_seen: SortedMap<ProcessId, u32> = SortedMap::new();
+    let mut last_seen: BTreeMap<ProcessId, u32> = BTreeMap::new();
     let mut sightings = deletes::Sightings::default();
     let mut watches = 0;
     for watch in operations.iter().filter(|operation| is_watch(operation.f()) && operation.is_ok()) {
@@ -289,9 +289,9 @@ fn record_final_watch<'o, 'r>(change: &mut Change<'o, 'r>, watch: &'o RecordedOp
 /// The error describes a value that was written twice.
 fn number_writes<'o, 'r>(
     operations: &'o [RecordedOperation<'r>],
-) -> Result<(Vec<Change<'o, 'r>>, SortedMap<&'r Datum, u32>), String> {
+) -> Result<(Vec<Change<'o, 'r>>, BTreeMap<&'r Datum, u32>), String> {
     let mut all: Vec<Change<'_, '_>> = Vec::new();
-    let mut numbers: SortedMap<&Datum, u32> = SortedMap::new();
+    let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::new();
     for write in possible_operations(operations, Function::Write) {
         if let Some(before) = numbers.insert(write.argument(), all.len() as u32) {
             let first = all[before as usize].write.expect("only writes have been added so far");
@@ -345,7 +345,7 @@ fn explain_repeated<'o, 'r>(watch: &'o RecordedOperation<'r>, seen: &Datum) -> V
 /// Returns an event whose value no client tried to write.
 fn find_unmatched_event<'r>(operations: &[RecordedOperation<'r>]) -> Option<&'r Datum> {
     let writes = operations.iter().filter(|operation| register_function(operation.f()) == Some(Function::Write));
-    let written: SortedSet<&Datum> = writes.map(RecordedOperation::argument).collect();
+    let written: BTreeSet<&Datum> = writes.map(RecordedOperation::argument).collect();
 
     let watches = operations.iter().filter(|operation| is_watch(operation.f()));
     watches.filter_map(events).flatten().find(|event| !written.contains(event))
@@ -542,7 +542,7 @@ impl<'o, 'r> Changes<'o, 'r> {
 
     /// Finds pairs of runs that cannot be ordered, because a write of one falls inside the other.
     fn find_interleaved_runs(&self, runs: &mut [Run]) -> Vec<Violation<'o, 'r>> {
-        runs.order_by_key(|run| std::cmp::Reverse(run.began));
+        runs.sort_by_key(|run| std::cmp::Reverse(run.began));
         // For each prefix of the runs, sorted by latest start, the two runs that ended first.
         let mut earliest_ending: Vec<[Option<usize>; 2]> = Vec::with_capacity(runs.len());
         let mut earliest_two = [None, None];

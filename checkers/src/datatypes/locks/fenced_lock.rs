@@ -9,8 +9,6 @@
 //! [`crate::datatypes::locks::mutex`] treats them as violations. The verdict is unknown if fewer
 //! than two acquires returned a token.
 
-use hearsay_support::OrderBy;
-
 use super::check::check_each_lock;
 use super::holders::{Rules, Violation, analyze};
 use super::operations::{self, LockOperation, LockOperations, Numbers};
@@ -74,7 +72,7 @@ fn find_equal_tokens(
     }
 
     let mut by_token: Vec<usize> = (0..granted.len()).collect();
-    by_token.order_by_key(|at| (granted[*at].1, granted[*at].0.ended()));
+    by_token.sort_by_key(|at| (granted[*at].1, granted[*at].0.ended()));
 
     let mut violations = Vec::new();
     for same_token in by_token.chunk_by(|a, b| granted[*a].1 == granted[*b].1) {
@@ -106,7 +104,7 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
     let granted: Vec<(&LockOperation<'_, '_>, i64)> =
         lock_ops.all.iter().filter_map(|op| Some((op, op.token?))).collect();
     let mut ended: Vec<usize> = (0..granted.len()).collect();
-    ended.order_by_key(|at| granted[*at].0.ended());
+    ended.sort_by_key(|at| granted[*at].0.ended());
     verdict.count("tokens", granted.len() as u64);
 
     // Each entry has the kind of violation and the indices of two acquires in `granted`.
@@ -125,7 +123,7 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
         }
     }
 
-    violations.order_by_key(|(_, _, after)| granted[*after].0.ended());
+    violations.sort_by_key(|(_, _, after)| granted[*after].0.ended());
     if let Some((kind, before, after)) = violations.first() {
         verdict.violations = violations.len() as u64;
         verdict.found(kind, violations.iter().filter(|(other, ..)| other == kind).count() as u64);

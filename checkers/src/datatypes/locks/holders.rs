@@ -17,8 +17,6 @@
 //!   a hold. Only the search ([`crate::datatypes::locks::search`]) can decide this case, or one in
 //!   which an owner's operations overlap.
 
-use hearsay_support::OrderBy;
-
 use super::operations::{LockOperation, LockOperations};
 
 /// The rules of a kind of lock.
@@ -125,7 +123,7 @@ pub(super) fn analyze(lock_ops: &LockOperations<'_, '_>, rules: Rules) -> Analys
 
     // At equal times releases sort first, so holds that only touch do not overlap.
     let OwnerHolds { mut changes, brief_holds, examples, overlaps, may_reacquire } = owner_holds;
-    changes.order_by_key(|change| (change.at, lock_ops.all[change.by].acquires, change.by));
+    changes.sort_by_key(|change| (change.at, lock_ops.all[change.by].acquires, change.by));
     let mut analysis = Analysis { violations: examples.len() as u64, examples, held_max: 0, needs_search: overlaps };
     analysis.examples.truncate(EXAMPLES_MAX);
 

@@ -10,7 +10,7 @@
 //! A term that decreases for one observer is counted but allowed, because the observer may have
 //! asked a lagging node. The verdict is unknown if there are fewer than two reports.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::operations::{self, find_field, matches_name};
 use crate::checker::case::Case;
@@ -201,9 +201,9 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         reports.retain(|report| !report.is_process);
     }
 
-    let mut first_reports: SortedMap<i64, &Report<'_, '_>> = SortedMap::new();
-    let mut last_term: SortedMap<&Process, i64> = SortedMap::new();
-    let mut conflicting_reports: SortedMap<i64, &Report<'_, '_>> = SortedMap::new();
+    let mut first_reports: BTreeMap<i64, &Report<'_, '_>> = BTreeMap::new();
+    let mut last_term: BTreeMap<&Process, i64> = BTreeMap::new();
+    let mut conflicting_reports: BTreeMap<i64, &Report<'_, '_>> = BTreeMap::new();
     let mut agreeing_reports = 0_u64;
     let mut term_decreases = 0_u64;
     for report in &reports {

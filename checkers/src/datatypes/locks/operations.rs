@@ -19,8 +19,7 @@
 //! argument are fencing tokens. In a run, `0` and `1` can be tokens too ([`counts_tokens`]).
 
 use std::borrow::Cow;
-
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::datum::Datum;
@@ -149,9 +148,9 @@ fn as_plain_value(value: &Datum) -> Option<&Datum> {
 impl ValueRole {
     /// Infers the meaning of a recording's plain values.
     pub(super) fn of(recording: &Recording) -> ValueRole {
-        let mut uses: SortedMap<&Datum, Uses<'_>> = SortedMap::new();
-        let mut first_values: SortedMap<&Process, &Datum> = SortedMap::new();
-        let mut retired: SortedSet<&Process> = SortedSet::new();
+        let mut uses: BTreeMap<&Datum, Uses<'_>> = BTreeMap::new();
+        let mut first_values: BTreeMap<&Process, &Datum> = BTreeMap::new();
+        let mut retired: BTreeSet<&Process> = BTreeSet::new();
         let mut processes_share_value = false;
         let mut process_uses_several_values = false;
         let mut value_acquired_twice = false;
@@ -320,7 +319,7 @@ fn are_booleans(operations: &[RecordedOperation<'_>]) -> bool {
 /// The exception is a custom workload that uses 0 as a refusal: no acquire returns a number other
 /// than 0 or 1, and a release returns 0 or a client does not release the lock after it received 0.
 pub(super) fn counts_tokens(recording: &Recording) -> bool {
-    let mut received_zero = SortedSet::new();
+    let mut received_zero = BTreeSet::new();
     let mut zero_is_refusal = false;
     for operation in recording.operations().unwrap_or_default().all {
         let Some(acquires) = acquires(operation.f()) else { continue };
@@ -369,7 +368,7 @@ pub(super) fn numbers(recording: &Recording) -> Numbers {
         .any(|result| find_field(result, &TOKEN_FIELDS).is_some());
 
     // Each lock may have its own counter.
-    let mut latest = SortedMap::new();
+    let mut latest = BTreeMap::new();
     let decreases = acquire_operations.filter(|operation| {
         token(operation, are_booleans).is_some_and(|token| latest.insert(operation.key(), token) > Some(token))
     });
@@ -391,7 +390,7 @@ pub(super) fn lock_operations<'o, 'r>(
     counts_tokens: bool,
 ) -> LockOperations<'o, 'r> {
     // An operation that names no owner inherits its process's previous owner, or else its next one.
-    let mut next_owner: SortedMap<&Process, &Datum> = SortedMap::new();
+    let mut next_owner: BTreeMap<&Process, &Datum> = BTreeMap::new();
     for operation in operations.iter().rev() {
         if let Some(owner) = owner(operation, value_role) {
             next_owner.insert(operation.process(), owner);
@@ -402,7 +401,7 @@ pub(super) fn lock_operations<'o, 'r>(
     let are_booleans = !counts_tokens && are_booleans(operations);
     let returned_zero = |operation: &RecordedOperation<'_>| are_booleans && number(operation) == Some(0);
     let mut lock_ops = LockOperations { has_named_owners, ..LockOperations::default() };
-    let mut numbers: SortedMap<(Option<&Datum>, Option<&Process>), u32> = SortedMap::new();
+    let mut numbers: BTreeMap<(Option<&Datum>, Option<&Process>), u32> = BTreeMap::new();
     for operation in operations {
         if has_named_owners && let Some(owner) = owner(operation, value_role) {
             next_owner.insert(operation.process(), owner);

@@ -2,7 +2,7 @@
 //!
 //! The other rules are those of [`crate::datatypes::locks::mutex`]. The depth is unlimited.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::check::check_locks;
 use super::holders::Rules;
@@ -39,7 +39,7 @@ fn has_reentry(recording: &Recording) -> bool {
     let value_role = ValueRole::of(recording);
     let recording = key_by_lock(recording, value_role);
     let Ok(operations) = recording.operations() else { return false };
-    let mut operations_by_lock = SortedMap::new();
+    let mut operations_by_lock = BTreeMap::new();
     for operation in operations.all {
         operations_by_lock.entry(operation.key().cloned()).or_insert_with(Vec::new).push(operation);
     }

@@ -11,7 +11,7 @@
 //! indirect predecessors starts. One topological sort checks both conditions (Kahn, *Topological
 //! sorting of large networks*, 1962). A message that several steps sent creates no edge.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use super::messages::Messages;
 use super::offsets::Order;
@@ -151,7 +151,7 @@ fn find_poll_cycle(edges: &[Edge], in_degree: &[u32]) -> Option<Vec<Edge>> {
         incoming_edge[edge.to] = Some(*edge);
     }
     let mut path: Vec<Edge> = Vec::new();
-    let mut seen: SortedSet<usize> = SortedSet::new();
+    let mut seen: BTreeSet<usize> = BTreeSet::new();
     let mut at = remaining.first()?.to;
     while seen.insert(at) {
         let edge = incoming_edge[at]?;

@@ -34,7 +34,7 @@
 //! [`crate::datatypes::logs::sessions`] finds the jumps. The verdict is unknown if no message
 //! appears in two operations, or if an operation cannot be parsed.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::cycles::{self, PollCycle};
 use super::messages::{self, Action, Messages, Occurrence, Start, Step};
@@ -452,7 +452,7 @@ impl Log<'_> {
                 continue;
             }
 
-            let mut sent: SortedMap<u32, u32> = SortedMap::new();
+            let mut sent: BTreeMap<u32, u32> = BTreeMap::new();
             for own in occurrences.iter().filter(|occurrence| occurrence.is_send) {
                 *sent.entry(own.message).or_default() += u32::from(step.operation.outcome != Outcome::Fail);
             }
@@ -524,12 +524,12 @@ impl Log<'_> {
     }
 
     /// Returns, for each key, the last rewind by a process that then polled to the end of the log.
-    fn final_rewinds_by_key(&self) -> SortedMap<u32, usize> {
+    fn final_rewinds_by_key(&self) -> BTreeMap<u32, usize> {
         // A consumer that has just started may return nothing although the log has messages.
         const EMPTY_POLLS_MIN: usize = 3;
         // For each process: the step that rewound, whether the process received a message since
         // then, and the number of empty polls since its last message.
-        let mut rewinds_by_process: SortedMap<&Process, (usize, bool, usize)> = SortedMap::new();
+        let mut rewinds_by_process: BTreeMap<&Process, (usize, bool, usize)> = BTreeMap::new();
         for (at, step) in self.messages.steps.iter().enumerate().filter(|(_, step)| step.operation.is_ok()) {
             match &step.action {
                 Action::Assign { rewinds: true, .. } => {
@@ -547,7 +547,7 @@ impl Log<'_> {
             }
         }
 
-        let mut readers = SortedMap::new();
+        let mut readers = BTreeMap::new();
         let done = rewinds_by_process
             .into_values()
             .filter(|&(_, polled, empty)| empty >= if polled { 1 } else { EMPTY_POLLS_MIN });

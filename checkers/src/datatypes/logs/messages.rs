@@ -12,9 +12,8 @@
 //! by its key and value, so two sends of one value are one message. An operation without a
 //! completion is parsed from its argument.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
-
-use hearsay_support::SortedMap;
 
 use crate::checker::per_key;
 use crate::history::recording::Process;
@@ -405,7 +404,7 @@ impl Messages {
     /// returns a lower offset, and polls with the same argument begin with the same message.
     /// Otherwise they are limits or timeouts.
     pub(crate) fn resolve_poll_starts(&mut self) {
-        let mut first_offsets: SortedMap<(i64, u32), Option<i64>> = SortedMap::new();
+        let mut first_offsets: BTreeMap<(i64, u32), Option<i64>> = BTreeMap::new();
         let are_starts = self.steps.iter().all(|step| match step.action {
             Action::SendOrPoll(Start::Offset(start)) => self.occurrences_of(step).first().is_none_or(|first| {
                 let expected_offset = first_offsets.entry((start, self.key_of(first.message))).or_insert(first.offset);

@@ -91,7 +91,7 @@ impl Order {
             let (first, last, count) = &mut ranges[slots[at].message as usize];
             *first = if *count == 0 { at as u32 } else { *first };
             *last = at as u32;
-            *count = *count + 1;
+            *count += 1;
         }
         Order { statuses, slots, ranges }
     }

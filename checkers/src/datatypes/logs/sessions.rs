@@ -7,7 +7,7 @@
 //! Its position is forgotten if it loses the key (`assign` or `subscribe`), restarts (`crash`, an
 //! indeterminate poll or `:seek-to-beginning?`), or is rebalanced.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::messages::{Action, Messages, Occurrence, Start, Step, is_session};
 use super::offsets::{Order, Slot};
@@ -71,13 +71,13 @@ pub(super) struct Sessions {
 }
 
 /// For each key, the last step of one process that used the key and the slot at which it ended.
-type Cursors = SortedMap<u32, (usize, Slot)>;
+type Cursors = BTreeMap<u32, (usize, Slot)>;
 
 impl Sessions {
     /// Finds all jumps in one pass over the operations (steps).
     pub(super) fn new(messages: &Messages, order: &Order) -> Sessions {
         let mut found = Sessions::default();
-        let mut cursors: SortedMap<&Process, (Cursors, Cursors)> = SortedMap::new();
+        let mut cursors: BTreeMap<&Process, (Cursors, Cursors)> = BTreeMap::new();
         for (step_index, step) in messages.steps.iter().enumerate() {
             let process = &step.operation.process;
             let (polled, sent) = cursors.entry(process).or_default();
@@ -121,9 +121,9 @@ impl Sessions {
         step_index: usize,
         step: &Step,
         is_send: bool,
-    ) -> SortedMap<u32, (Option<Slot>, Option<Slot>)> {
+    ) -> BTreeMap<u32, (Option<Slot>, Option<Slot>)> {
         let jumps = if is_send { &mut self.sends_within } else { &mut self.polls_within };
-        let mut first_and_last_slots: SortedMap<u32, (Option<Slot>, Option<Slot>)> = SortedMap::new();
+        let mut first_and_last_slots: BTreeMap<u32, (Option<Slot>, Option<Slot>)> = BTreeMap::new();
         let of_kind = |occurrence: &&Occurrence| occurrence.is_send == is_send;
         for occurrence in messages.occurrences_of(step).iter().filter(of_kind) {
             let key = messages.key_of(occurrence.message);
@@ -147,7 +147,7 @@ fn advance_cursors(
     cursors: &mut Cursors,
     step_index: usize,
     step: &Step,
-    first_and_last_slots: &SortedMap<u32, (Option<Slot>, Option<Slot>)>,
+    first_and_last_slots: &BTreeMap<u32, (Option<Slot>, Option<Slot>)>,
 ) {
     for (key, (first, last)) in first_and_last_slots {
         let before = if step.rebalanced.contains(key) { None } else { cursors.get(key) };

@@ -6,7 +6,7 @@
 //! inserted. Every container is violated by an element that is returned without being inserted,
 //! before its insertion began, or more often than it was inserted.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::interval_cover::chain;
 use crate::checker::per_key;
@@ -103,7 +103,7 @@ pub(super) fn elements<'o, 'r>(
     newest_first: bool,
 ) -> Result<Elements<'o, 'r>, ElementViolation<'o, 'r>> {
     let mut elements = Elements::default();
-    let mut by_name: SortedMap<&Datum, Vec<usize>> = SortedMap::new();
+    let mut by_name: BTreeMap<&Datum, Vec<usize>> = BTreeMap::new();
     let not_failed = || operations.iter().filter(|operation| operation.outcome != Outcome::Fail);
     for inserted in not_failed().filter(|operation| classify(operation.f()) == Some(ElementOperation::Insert)) {
         let name = name_inserted(inserted.argument());
@@ -115,10 +115,10 @@ pub(super) fn elements<'o, 'r>(
         elements.lifetimes.push(Lifetime { inserted, removed: None, removal: (NEVER, NEVER), peeks: Vec::new() });
     }
     for lifetimes in by_name.values_mut().filter(|lifetimes| lifetimes.len() > 1) {
-        lifetimes.order_by_key(|at| (end(elements.lifetimes[*at].inserted), begin(elements.lifetimes[*at].inserted)));
+        lifetimes.sort_by_key(|at| (end(elements.lifetimes[*at].inserted), begin(elements.lifetimes[*at].inserted)));
     }
 
-    let mut removals: SortedMap<&Datum, Vec<&RecordedOperation<'_>>> = SortedMap::new();
+    let mut removals: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
     for operation in not_failed() {
         let Some(kind) = classify(operation.f()).filter(|kind| *kind != ElementOperation::Insert) else { continue };
         let Some(result) = operation.result() else {
@@ -177,7 +177,7 @@ fn find_excess_removals<'o, 'r>(
     let mut began: Vec<u64> = lifetimes.iter().map(|at| begin(all[*at].inserted)).collect();
     began.sort_unstable();
     let mut removals = removals.to_vec();
-    removals.order_by_key(|removal| end(removal));
+    removals.sort_by_key(|removal| end(removal));
     let is_wrong = |at: &usize| began.get(*at).is_none_or(|began| *began > end(removals[*at]));
     let first = (0..removals.len()).find(is_wrong)?;
     Some(removals[first.saturating_sub(1)..=first].to_vec())
@@ -260,7 +260,6 @@ pub(super) fn find_minimal_subset(
             enough = (2 * enough).min(others.len());
         }
         let mut too_few = enough / 2;
-        let mut enough = enough;
         while too_few + 1 < enough {
             if budget.is_over() || needed.len() >= LISTED_ELEMENTS_MAX {
                 return None;

@@ -11,8 +11,6 @@
 //!   and popped after them. If some element can be, it is removed and the rest is checked.
 //!   Otherwise there is no valid order.
 
-use hearsay_support::OrderBy;
-
 use super::lifetimes::NEVER;
 use super::range_trees::{CountTree, MinTree};
 
@@ -38,7 +36,7 @@ pub(super) fn is_nested(elements: &[PushPopTimes]) -> bool {
     }
 
     let mut elements = elements.to_vec();
-    elements.order_by_key(|element| element.inside.0);
+    elements.sort_by_key(|element| element.inside.0);
     let count = elements.len();
     // The range of elements whose interval starts within this element's interval.
     let within = |at: usize| (at + 1, elements.partition_point(|other| other.inside.0 < elements[at].inside.1));

@@ -14,8 +14,7 @@
 //! The verdict is unknown if no removal or peek completed.
 
 use std::cmp::Ordering;
-
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::interval_cover::Cover;
 use super::lifetimes::{
@@ -199,7 +198,7 @@ impl ElementFormat {
             if self.is_max { order.reverse() } else { order }
         };
         let mut sorted: Vec<usize> = (0..elements.len()).collect();
-        sorted.order_by(|a, b| compare(*a, *b));
+        sorted.sort_by(|a, b| compare(*a, *b));
         let mut ranks = vec![0; elements.len()];
         for pair in sorted.windows(2) {
             ranks[pair[1]] = ranks[pair[0]] + usize::from(compare(pair[0], pair[1]) != Ordering::Equal);
@@ -296,7 +295,7 @@ struct Violation<'o, 'r> {
 fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Violation<'o, 'r>> {
     let lifetimes = &elements.lifetimes;
     let mut in_order: Vec<usize> = (0..lifetimes.len()).collect();
-    in_order.order_by_key(|at| ranks[*at]);
+    in_order.sort_by_key(|at| ranks[*at]);
 
     let mut cover = Cover::default();
     let mut violations = Vec::new();
@@ -333,7 +332,7 @@ fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Viola
             violations.push(Violation { lifetime: None, operation: found, is_definite: true });
         }
     }
-    violations.order_by_key(|violation| end(violation.operation));
+    violations.sort_by_key(|violation| end(violation.operation));
     violations
 }
 
@@ -381,7 +380,7 @@ fn explain(
 struct Queue {
     form: ElementFormat,
     /// The rank and number of each element, by its identity.
-    elements: SortedMap<Datum, (usize, u32)>,
+    elements: BTreeMap<Datum, (usize, u32)>,
 }
 
 impl Queue {
@@ -389,7 +388,7 @@ impl Queue {
     fn of(recording: &Recording, form: ElementFormat) -> Option<Queue> {
         let operations = recording.operations().ok()?.all;
         let inserts = operations.iter().filter(|operation| classify(operation.f()) == Some(ElementOperation::Insert));
-        let inserted: SortedMap<&Datum, &Datum> =
+        let inserted: BTreeMap<&Datum, &Datum> =
             inserts.map(|operation| (form.name(operation.argument()), operation.argument())).collect();
         let ranks = form.ranks(&inserted.values().copied().collect::<Vec<_>>());
         let mut distinct_ranks = ranks.clone();

@@ -8,7 +8,7 @@
 //!
 //! A dequeue may return a list of elements, which is called a *batch*.
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checker::case::Case;
 use crate::checker::shape::Shape;
@@ -62,7 +62,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 
 /// Distinguishes batches from elements that are lists themselves.
 pub(crate) struct Batches<'r> {
-    enqueued_lists: SortedSet<&'r Datum>,
+    enqueued_lists: BTreeSet<&'r Datum>,
 }
 
 impl<'r> Batches<'r> {
@@ -92,8 +92,7 @@ impl<'r> Batches<'r> {
 /// Finds dequeues that return parts of enqueued lists, which suggests that those lists are batches.
 fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
     let batches = Batches::of(operations);
-    let mut parts: SortedSet<&Datum> =
-        batches.enqueued_lists.iter().filter_map(|list| list.items()).flatten().collect();
+    let mut parts: BTreeSet<&Datum> = batches.enqueued_lists.iter().filter_map(|list| list.items()).flatten().collect();
     for enqueue in operations.iter().filter(|op| op.f() == "enqueue") {
         parts.remove(enqueue.argument());
     }
@@ -120,10 +119,10 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
             _ => {}
         }
     }
-    events.order_by_number(|(position, is_dequeue, _)| 2 * u64::from(*position) + u64::from(*is_dequeue));
+    events.sort_by_cached_key(|(position, is_dequeue, _)| 2 * u64::from(*position) + u64::from(*is_dequeue));
 
-    let mut queued: SortedMap<&Datum, u64> = SortedMap::new();
-    let mut last_dequeues: SortedMap<&Datum, &RecordedOperation<'_>> = SortedMap::new();
+    let mut queued: BTreeMap<&Datum, u64> = BTreeMap::new();
+    let mut last_dequeues: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
     let mut enqueues = 0_u64;
     let mut dequeues = 0_u64;
     // Each entry has an element, its invalid dequeue, and its previous dequeue if there was one.

@@ -44,8 +44,8 @@ impl MinTree {
                 to -= 1;
                 best = if self.nodes[to] < self.nodes[best] { to } else { best };
             }
-            from = from / 2;
-            to = to / 2;
+            from /= 2;
+            to /= 2;
         }
         let number = self.nodes[best];
         while best < size {

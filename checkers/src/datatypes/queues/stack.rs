@@ -8,7 +8,7 @@
 //! other indeterminate pops) use the linearizability search within its budget, and the verdict says
 //! so. The verdict is unknown if no pop or peek completed.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::interval_cover::Cover;
 use super::lifetimes::{
@@ -196,7 +196,7 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
 
     verdict.found("not-on-top", 1);
     let mut all: Vec<usize> = (0..lifetimes.len()).filter(|at| lifetimes[*at].inside().is_some()).collect();
-    all.order_by_key(|at| (lifetimes[*at].removal.0, *at));
+    all.sort_by_key(|at| (lifetimes[*at].removal.0, *at));
     let fail = |chosen: &[usize]| {
         !is_nested(&chosen.iter().filter_map(|at| push_pop_times(&lifetimes[*at])).collect::<Vec<_>>())
     };
@@ -208,7 +208,7 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
         );
     };
 
-    needed.order_by_key(|at| begin(lifetimes[*at].inserted));
+    needed.sort_by_key(|at| begin(lifetimes[*at].inserted));
     for at in &needed {
         verdict.involve(lifetimes[*at].inserted.index());
         if let Some(pop) = lifetimes[*at].removed {
@@ -225,7 +225,7 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
         ));
     }
 
-    needed.order_by_key(|at| lifetimes[*at].removal);
+    needed.sort_by_key(|at| lifetimes[*at].removal);
     for at in &needed {
         let element = lifetimes[*at].inserted.argument();
         verdict.explanation.push(match lifetimes[*at].removed {
@@ -243,12 +243,12 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
 
 /// The sequential stack that the linearizability search uses. It interns the elements.
 struct Stack {
-    elements: SortedMap<Datum, u32>,
+    elements: BTreeMap<Datum, u32>,
 }
 
 impl Stack {
     fn of(case: &Case) -> Stack {
-        let mut elements = SortedMap::new();
+        let mut elements = BTreeMap::new();
         for record in case.recording.iter().flat_map(Recording::client_records) {
             let next = elements.len() as u32;
             elements.entry(record.value.clone()).or_insert(next);

@@ -11,7 +11,7 @@
 //! verdict. So does a history without an acknowledged enqueue or without a dequeue. If dequeues
 //! return batches, an indeterminate one may also have taken any number.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::queue::{self, Batches};
 use crate::checker::case::Case;
@@ -59,7 +59,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 
 /// Whether the history drains a queue, or finds one empty after its last acknowledged enqueue.
 fn is_drained(recording: &Recording) -> bool {
-    let mut queues: SortedMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = SortedMap::new();
+    let mut queues: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
     for operation in recording.operations().unwrap_or_default().all {
         queues.entry(operation.key()).or_default().push(operation);
     }
@@ -112,7 +112,7 @@ fn check_key(
 ) -> Verdict {
     let emptied = last_found_empty(operations);
     let batches = Batches::of(operations);
-    let mut elements: SortedMap<&Datum, Element<'_, '_>> = SortedMap::new();
+    let mut elements: BTreeMap<&Datum, Element<'_, '_>> = BTreeMap::new();
     let mut indeterminate_dequeues = 0_u64;
     let mut has_indeterminate_drain = false;
     for operation in operations {
@@ -218,7 +218,7 @@ fn check_key(
 }
 
 /// Reports the dequeues of elements that no client enqueued.
-fn report_unexpected(elements: &SortedMap<&Datum, Element<'_, '_>>, unexpected: u64, verdict: &mut Verdict) {
+fn report_unexpected(elements: &BTreeMap<&Datum, Element<'_, '_>>, unexpected: u64, verdict: &mut Verdict) {
     let mut never_enqueued = elements.iter().filter(|(_, element)| element.attempts == 0);
     verdict.found("unexpected", unexpected);
     verdict.violations += unexpected;

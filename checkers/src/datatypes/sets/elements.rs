@@ -6,7 +6,7 @@
 //! begun and was not overwritten. An indeterminate change never ends, but an add has taken effect
 //! once a read returns the element and no other add can explain that.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::history::{contents, is_add};
 use crate::checker::read_results::is_read;
@@ -17,7 +17,7 @@ use crate::history::recording::pairing::RecordedOperation;
 pub(super) type Operation<'o, 'r> = &'o RecordedOperation<'r>;
 
 /// The elements that clients tried to add or remove.
-pub(super) type Elements<'o, 'r> = SortedMap<&'r Datum, Element<'o, 'r>>;
+pub(super) type Elements<'o, 'r> = BTreeMap<&'r Datum, Element<'o, 'r>>;
 
 /// Returns the elements that an operation tries to remove. Its argument is one element or a list.
 pub(crate) fn removed<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
@@ -59,7 +59,7 @@ impl<'o, 'r> Changes<'o, 'r> {
     }
 
     fn index_acknowledgments(&mut self) {
-        self.by_end.order_by_key(|(ended, _)| *ended);
+        self.by_end.sort_by_key(|(ended, _)| *ended);
         for at in 1..self.by_end.len() {
             self.by_end[at].1 = std::cmp::max_by_key(self.by_end[at - 1].1, self.by_end[at].1, |change| change.began);
         }
@@ -180,7 +180,7 @@ pub(super) fn elements<'o, 'r>(operations: &'o [RecordedOperation<'r>], premises
 
     if all.values().any(|element| element.first_removed().is_some() && !element.is_removed_after_add) {
         let mut reads: Vec<_> = operations.iter().filter(|operation| is_read(operation.f())).collect();
-        reads.order_by_key(|read| end(read));
+        reads.sort_by_key(|read| end(read));
         for read in reads {
             for item in contents(read).unwrap_or_default() {
                 if let Some(element) = all.get_mut(item) {

@@ -19,7 +19,7 @@
 //! if no node was read after the last change, or if a node was asked and never answered. This model
 //! is a default only for the workloads in [`crate::selection::promised`].
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::elements::{Elements, Operation, Premises, elements};
 use super::history::contents;
@@ -83,10 +83,10 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 type FinalReads<'o, 'r> = Vec<(String, Operation<'o, 'r>)>;
 
 /// For each element that must be absent at the end, the removal that requires this.
-type Removals<'o, 'r> = SortedMap<&'r Datum, Operation<'o, 'r>>;
+type Removals<'o, 'r> = BTreeMap<&'r Datum, Operation<'o, 'r>>;
 
 /// A node's name, its final read, and the elements that the read returned.
-type Contents<'o, 'r> = (&'o str, Operation<'o, 'r>, SortedSet<&'r Datum>);
+type Contents<'o, 'r> = (&'o str, Operation<'o, 'r>, BTreeSet<&'r Datum>);
 
 /// Returns the name of the node that served a read, or else the name of its process.
 fn reader(read: &RecordedOperation<'_>) -> String {
@@ -112,7 +112,7 @@ fn find_final_reads<'o, 'r>(
     let mut last = FinalReads::new();
     if case.is_run() {
         let successful = reads.iter().filter(|read| read.is_ok() && is_late(read));
-        last.extend(successful.map(|read| (reader(read), *read)).collect::<SortedMap<_, _>>());
+        last.extend(successful.map(|read| (reader(read), *read)).collect::<BTreeMap<_, _>>());
     } else {
         let summaries: Vec<_> = reads.iter().map(|read| OperationSummary::of(read)).collect();
         let attempts: Vec<_> = reads
@@ -135,7 +135,7 @@ fn find_final_reads<'o, 'r>(
                 Finality::Early | Finality::Intermediate => {}
             }
         }
-        last.order_by(|(first, _), (second, _)| first.cmp(second));
+        last.sort_by(|(first, _), (second, _)| first.cmp(second));
     }
 
     let silent = asked.into_iter().map(reader).find(|name| last.binary_search_by(|(node, _)| node.cmp(name)).is_err());
@@ -233,7 +233,7 @@ fn check_set<'o, 'r: 'o>(
     last: &FinalReads<'o, 'r>,
     mut verdict: Verdict,
 ) -> Verdict {
-    let by_element: SortedMap<&Datum, &RecordedOperation<'_>> =
+    let by_element: BTreeMap<&Datum, &RecordedOperation<'_>> =
         adds.iter().filter(|add| add.outcome != Outcome::Fail).map(|add| (add.argument(), *add)).collect();
     let contents: Vec<Contents<'_, '_>> = last
         .iter()
@@ -253,7 +253,7 @@ fn check_set<'o, 'r: 'o>(
     let seen = reads.clone().filter(|read| read.ended.is_some_and(|ended| ended < first));
     let seen = returned_elements(seen).filter(|element| by_element.contains_key(element));
     let acknowledged = adds.iter().filter(|add| add.is_ok()).map(|add| add.argument());
-    let required: SortedSet<&Datum> = acknowledged.chain(seen).filter(|element| !may_be_removed(element)).collect();
+    let required: BTreeSet<&Datum> = acknowledged.chain(seen).filter(|element| !may_be_removed(element)).collect();
 
     let count_nodes_without =
         |element: &Datum| contents.iter().filter(move |(_, _, contents)| !contents.contains(element)).count();
@@ -262,13 +262,13 @@ fn check_set<'o, 'r: 'o>(
         .copied()
         .filter(|element| count_nodes_without(element) > 0)
         .partition(|element| count_nodes_without(element) == contents.len());
-    let unexpected: SortedSet<&Datum> =
+    let unexpected: BTreeSet<&Datum> =
         returned_elements(reads).filter(|element| !by_element.contains_key(element)).collect();
     let repeated_elements = |read: &RecordedOperation<'r>| {
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         read.value().items().unwrap_or_default().iter().filter(move |element| !seen.insert(*element))
     };
-    let duplicated: SortedSet<&Datum> = last.iter().flat_map(|(_, read)| repeated_elements(read)).collect();
+    let duplicated: BTreeSet<&Datum> = last.iter().flat_map(|(_, read)| repeated_elements(read)).collect();
 
     let explain_add = |verdict: &mut Verdict, element: &Datum| {
         let add = elements.get(element).and_then(|state| state.required_by(slowest)).unwrap_or(by_element[element]);
@@ -414,7 +414,7 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &FinalReads<'_, '_>, mut
     };
     verdict.found("wrong-sum", impossible_reads.len() as u64);
     verdict.involve(first.index());
-    let numbers: SortedSet<i128> = last.iter().map(|(_, operation)| read(operation)).collect();
+    let numbers: BTreeSet<i128> = last.iter().map(|(_, operation)| read(operation)).collect();
     verdict.liveness = numbers.len() > 1;
     verdict.explanation.push(format!("The expected total of the adds is {expected}."));
     let likely_cause =

@@ -13,7 +13,7 @@
 //! whose quorums do not overlap the writes' quorums cause violations. The verdict is unknown if no
 //! read followed a removal.
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::elements::{Element, Elements, Premises, elements};
 use super::history::{contents, is_add};
@@ -141,17 +141,17 @@ fn check_reads<'r>(
     removal_ends.sort_unstable();
 
     let mut adds: Vec<_> = operations.iter().filter(|operation| is_add(operation) && operation.is_ok()).collect();
-    adds.order_by_key(|add| add.ended);
+    adds.sort_by_key(|add| add.ended);
     let mut adds = adds.into_iter().peekable();
 
     let mut order: Vec<usize> = (0..reads.len()).collect();
-    order.order_by_key(|at| reads[*at].0.began);
+    order.sort_by_key(|at| reads[*at].0.began);
 
     let mut findings = Findings::default();
-    let mut live: SortedMap<&Datum, &Element<'_, '_>> = SortedMap::new();
+    let mut live: BTreeMap<&Datum, &Element<'_, '_>> = BTreeMap::new();
     for at in order {
         let (read, items) = reads[at];
-        let present: SortedSet<&Datum> = items.iter().collect();
+        let present: BTreeSet<&Datum> = items.iter().collect();
 
         while let Some(add) = adds.next_if(|add| add.ended < Some(read.began)) {
             live.insert(add.argument(), &elements[add.argument()]);

@@ -11,7 +11,7 @@
 //! CockroachDB). Every final read ([`crate::checker::final_reads`]) must pass, and the verdict is
 //! unknown if only early reads succeeded.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::history::{Read, SetHistory, is_add};
 use super::removals;
@@ -184,7 +184,7 @@ pub(super) fn account_for_final_reads(history: &SetHistory, last: Option<&Read>,
         *finality == Finality::Final || (*finality == Finality::Latest && read.node.is_some())
     });
     reads.retain(|(read, _)| last.is_none_or(|last| !std::ptr::eq(*read, last)));
-    reads.order_by_key(|(_, finality)| *finality != Finality::Final);
+    reads.sort_by_key(|(_, finality)| *finality != Finality::Final);
 
     for (read, finality) in reads {
         // `set-full` has its own rules for everything except missing elements.
@@ -231,7 +231,7 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
         }
     }
 
-    let mut unexpected: SortedMap<&Datum, u64> = SortedMap::new();
+    let mut unexpected: BTreeMap<&Datum, u64> = BTreeMap::new();
     for element in elements {
         match adds.get_mut(*element as usize) {
             Some((_, times)) => *times += 1,

@@ -21,7 +21,7 @@
 //!
 //! An element that is read although all its adds failed is *revived*, which violates the model.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::history::SetHistory;
 use super::set;
@@ -247,8 +247,8 @@ fn initial_states(history: &SetHistory) -> Vec<Element<'_>> {
 
 /// The elements that reads returned without an add, or too many times.
 struct ReadAnomalies<'o> {
-    unexpected: SortedMap<&'o Datum, &'o OperationSummary>,
-    duplicated: SortedMap<&'o Datum, (&'o OperationSummary, u64)>,
+    unexpected: BTreeMap<&'o Datum, &'o OperationSummary>,
+    duplicated: BTreeMap<&'o Datum, (&'o OperationSummary, u64)>,
 }
 
 /// Records in `states` when each element was last present and last absent.
@@ -257,8 +257,8 @@ fn apply_reads<'o>(
     reads: &[(&'o OperationSummary, Option<u64>, &[u32])],
     states: &mut [Element<'o>],
 ) -> ReadAnomalies<'o> {
-    let mut unexpected: SortedMap<&Datum, &OperationSummary> = SortedMap::new();
-    let mut duplicated: SortedMap<&Datum, (&OperationSummary, u64)> = SortedMap::new();
+    let mut unexpected: BTreeMap<&Datum, &OperationSummary> = BTreeMap::new();
+    let mut duplicated: BTreeMap<&Datum, (&OperationSummary, u64)> = BTreeMap::new();
     // The reads are in invocation order, so the last one visited is the last to begin.
     for (number, &(read, ended_at, items)) in reads.iter().enumerate() {
         let previous = number.checked_sub(1).map(|previous| reads[previous].0);

@@ -183,7 +183,7 @@ impl<'r> Source<'r> {
             return match parse(line.strip_suffix(b"\r").unwrap_or(line), is_terminated) {
                 Ok(parsed) => {
                     self.start += used;
-                    self.line = self.line + 1;
+                    self.line += 1;
                     self.column = 0;
                     Ok(Some(parsed))
                 }
@@ -285,7 +285,7 @@ fn parsed_bytes(bytes: usize, items: usize) -> u64 {
 fn advance(bytes: &[u8], line: &mut u64, column: &mut usize) {
     // Most forms fit on one line, and a single line end separates them.
     if bytes == b"\n" {
-        *line = *line + 1;
+        *line += 1;
         *column = 0;
         return;
     }

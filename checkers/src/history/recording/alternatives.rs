@@ -3,11 +3,10 @@
 //! The importer asks a *question* wherever a file has several plausible meanings. The recording has
 //! the first answer to each question, and the other readings are built on demand.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
-
-use hearsay_support::SortedMap;
 
 use super::Recording;
 
@@ -34,7 +33,7 @@ pub(crate) struct Scope {
 }
 
 /// The position of the chosen answer, by the name of its question.
-pub(crate) type Answers = SortedMap<String, usize>;
+pub(crate) type Answers = BTreeMap<String, usize>;
 
 /// Builds the recording for some answers, and returns the questions that they leave open.
 pub(crate) type Reread = dyn Fn(&Answers) -> (Recording, Vec<Question>) + Send + Sync + RefUnwindSafe;

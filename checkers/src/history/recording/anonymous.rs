@@ -12,9 +12,7 @@
 //! A successful completion that matches several different invocations is an error in the file. A
 //! failed or indeterminate one leaves all of them in flight, because each may have taken effect.
 
-use std::collections::VecDeque;
-
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::{BTreeMap, VecDeque};
 
 use super::Record;
 use super::datum::Datum;
@@ -42,7 +40,7 @@ struct Group<'r> {
 pub(super) struct Unnamed<'r> {
     groups: Vec<Group<'r>>,
     /// The index in `groups` for each request. `free` lists the unused indices.
-    group_indices: SortedMap<Request<'r>, usize>,
+    group_indices: BTreeMap<Request<'r>, usize>,
     free: Vec<usize>,
     /// Position of the last completion of any process.
     pub(super) last_ended: u32,
@@ -131,7 +129,7 @@ impl<'r> Unnamed<'r> {
 
     /// Returns the index of the group whose request exactly matches the completion.
     fn exact_match(&self, record: &Record) -> Option<usize> {
-        let group_indices: &SortedMap<Request<'_>, usize> = &self.group_indices;
+        let group_indices: &BTreeMap<Request<'_>, usize> = &self.group_indices;
         let find = |value: &Datum| group_indices.get(&(record.f.as_ref(), record.key.as_ref(), value)).copied();
         find(&record.value).or_else(|| find(&Datum::Nil)).or_else(|| find(&without_results(&record.value)))
     }
@@ -142,7 +140,7 @@ impl<'r> Unnamed<'r> {
             .iter()
             .flat_map(|group_index| self.groups[*group_index].in_flight.iter().map(|(_, line)| *line))
             .collect();
-        lines.order_by(Ord::cmp);
+        lines.sort_by(Ord::cmp);
         let count = lines.len();
         let lines: Vec<String> = lines.iter().take(4).map(ToString::to_string).collect();
         let lines = if count > lines.len() { format!("{} and others", lines.join(", ")) } else { text::listed(&lines) };

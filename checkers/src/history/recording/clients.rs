@@ -16,8 +16,7 @@
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
-
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::datum::Text;
 use super::{Process, Record};
@@ -33,7 +32,7 @@ pub(crate) const SYNTHETIC_PROCESS_BASE: u64 = 1 << 61;
 
 /// The names of the named processes that are clients.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Clients(SortedSet<Text>);
+pub(crate) struct Clients(BTreeSet<Text>);
 
 impl Clients {
     /// Finds the named clients in the records.
@@ -94,9 +93,9 @@ pub(crate) fn is_nemesis(name: &str) -> bool {
 
 /// Scans the records for named clients, by the rules in the module documentation.
 fn names(records: &[Record]) -> Clients {
-    let mut clients = SortedSet::new();
-    let mut nodes = SortedSet::new();
-    let mut invokers = SortedSet::new();
+    let mut clients = BTreeSet::new();
+    let mut nodes = BTreeSet::new();
+    let mut invokers = BTreeSet::new();
     for record in records {
         let Process::Named(name) = &record.process else { continue };
         if matches!(record.f.as_ref(), "view" | "deliver") {
@@ -118,12 +117,12 @@ pub(crate) struct ByProcess<'r, T> {
     /// The values of processes whose number is below [`DENSE_MAX`], indexed by that number.
     dense: Vec<T>,
     /// The values of named processes and of processes with larger numbers.
-    others: SortedMap<Cow<'r, Process>, T>,
+    others: BTreeMap<Cow<'r, Process>, T>,
 }
 
 impl<T> Default for ByProcess<'_, T> {
     fn default() -> Self {
-        ByProcess { dense: Vec::new(), others: SortedMap::new() }
+        ByProcess { dense: Vec::new(), others: BTreeMap::new() }
     }
 }
 
@@ -157,7 +156,7 @@ impl<'r, T: Default> ByProcess<'r, T> {
 #[derive(Debug, Default)]
 pub(crate) struct ProcessNumbers {
     clients: ByProcess<'static, Option<u32>>,
-    names: SortedMap<Text, Option<u32>>,
+    names: BTreeMap<Text, Option<u32>>,
     pub(crate) count: u32,
 }
 

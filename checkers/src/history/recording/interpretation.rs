@@ -5,7 +5,8 @@
 //! bounds ([`Bound`]). A violation under the loosest order is definite, and so is a `holds` verdict
 //! under the tightest order.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use super::alternatives::Alternatives;
@@ -32,7 +33,7 @@ pub(crate) enum Bound {
 pub struct Reading {
     /// Outcomes that were determined afterwards: whether the operation took effect, by the position
     /// of its invocation.
-    pub(crate) known: SortedMap<u32, bool>,
+    pub(crate) known: BTreeMap<u32, bool>,
     /// Whether some records have an explicit index.
     pub(crate) numbered: bool,
     /// Whether some records share a timestamp, so that their true order is unknown.

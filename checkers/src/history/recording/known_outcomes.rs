@@ -11,7 +11,8 @@
 //! its invocation and its completion, or before the end of the history if it is indeterminate. Its
 //! result stays unknown, so reads and transactions that read remain indeterminate.
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
+
 use thiserror::Error;
 
 use super::datum::Datum;
@@ -39,7 +40,7 @@ pub struct KnownError {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Known {
     /// For each operation number: whether it took effect, and the line that states it.
-    operations: SortedMap<u64, (bool, u32)>,
+    operations: BTreeMap<u64, (bool, u32)>,
 }
 
 impl Known {
@@ -117,17 +118,17 @@ impl Recording {
 
     /// Maps the invocation position of each operation with a newly known outcome to whether it took
     /// effect.
-    fn positions(&self, known: &Known) -> Result<SortedMap<u32, bool>, KnownError> {
+    fn positions(&self, known: &Known) -> Result<BTreeMap<u32, bool>, KnownError> {
         let operations = self.operations().map_err(|error| KnownError { line: 0, problem: error.to_string() })?;
-        let by_index: SortedMap<u64, &RecordedOperation<'_>> =
+        let by_index: BTreeMap<u64, &RecordedOperation<'_>> =
             operations.all.iter().map(|operation| (operation.index().0, operation)).collect();
         let invocations = (0..).zip(&self.records).filter(|(_, record)| record.kind == EventType::Invoke);
-        let positions_by_index: SortedMap<u64, u32> =
+        let positions_by_index: BTreeMap<u64, u32> =
             invocations.map(|(position, record)| (record.index, position)).collect();
 
-        let mut positions = SortedMap::new();
+        let mut positions = BTreeMap::new();
         let mut lines: Vec<_> = known.operations.iter().collect();
-        lines.order_by_key(|(_, (_, line))| *line);
+        lines.sort_by_key(|(_, (_, line))| *line);
         for (number, &(took_effect, line)) in lines {
             let reject = |problem| Err(KnownError { line, problem });
             let Some(operation) = by_index.get(number) else {
@@ -171,7 +172,7 @@ impl Recording {
 pub(super) fn apply<'r>(all: &mut [RecordedOperation<'r>], records: &'r [Record], reading: &Reading, mut codes: u32) {
     // The functions that return information: those that are known to, and those that returned
     // something other than their argument in this history.
-    let have_results: SortedSet<&str> = all
+    let have_results: BTreeSet<&str> = all
         .iter()
         .filter(|operation| {
             operation.result().is_some_and(|result| !result.is_nil() && result != operation.argument())

@@ -10,7 +10,8 @@
 //! list. The models identify clients by number. A client without a usable number is given a
 //! synthetic one, which is called its `code`.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
+
 use thiserror::Error;
 
 use super::anonymous::{CompletionMatch, Unnamed};
@@ -252,7 +253,7 @@ impl<'r> Pairing<'r> {
         &mut self,
         record: &'r Record,
         position: u32,
-        open: &mut SortedMap<u64, u32>,
+        open: &mut BTreeMap<u64, u32>,
     ) -> Result<(), PairingError> {
         let operation = match open.remove(&record.index) {
             Some(operation) => operation,
@@ -309,7 +310,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
     let clients = LazyClients::new(records);
     let mut states: ByProcess<'_, ProcessState> = ByProcess::default();
     let mut unnamed = Unnamed::default();
-    let mut open_by_index = SortedMap::new();
+    let mut open_by_index = BTreeMap::new();
 
     for (position, record) in records.iter().enumerate().filter(|(_, record)| clients.has(&record.process)) {
         let position = position as u32;
@@ -362,7 +363,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
         out_of_order = true;
     }
     if out_of_order {
-        all.order_by_number(|operation| operation.began.into());
+        all.sort_by_cached_key(|operation| operation.began);
     }
 
     let without_invocation = if recording.no_real_time { 0 } else { without_invocation };

@@ -14,7 +14,7 @@
 //! The adjusted starts and ends are ranks in the new order. They are no longer indices into the
 //! list of records, but they can be compared in the same way.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::Record;
 use super::interpretation::{Bound, Reading};
@@ -55,7 +55,7 @@ pub(super) fn apply(all: &mut [RecordedOperation<'_>], records: &[Record], readi
     // Each entry has a sort key, the index of its operation, and whether it is the end.
     let mut events: Vec<(EventKey, u32, bool)> = Vec::with_capacity(all.len() * 2);
     // The start of each client's next operation.
-    let mut next_starts: SortedMap<ProcessId, EventKey> = SortedMap::new();
+    let mut next_starts: BTreeMap<ProcessId, EventKey> = BTreeMap::new();
     for (at, operation) in all.iter().enumerate().rev() {
         let number = at as u64 * 2;
         let mut began = time_of(if is_loose { operation.earliest } else { operation.began });

@@ -11,7 +11,7 @@
 //! - Some operation is a read or returns a version.
 //! - Every successful update returns the value with which it was invoked.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::datum::Datum;
 use super::{Process, Record, Recording};
@@ -34,7 +34,7 @@ fn is_read(record: &Record) -> bool {
 /// Whether the recording meets the conditions for splitting that the module documentation lists.
 fn has_versioned_values(recording: &Recording) -> bool {
     // The value with which each process invoked its pending operation.
-    let mut pending_arguments: SortedMap<&Process, &Datum> = SortedMap::new();
+    let mut pending_arguments: BTreeMap<&Process, &Datum> = BTreeMap::new();
     let mut has_version_evidence = false;
 
     for record in recording.client_records() {

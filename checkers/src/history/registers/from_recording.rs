@@ -2,7 +2,8 @@
 //! input of the register models. `Registers` stores each operation in a fixed size, with numbers in
 //! place of keys and values.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
+
 use thiserror::Error;
 
 use super::{Clock, OPEN, RegisterOp, Registers, Sessions};
@@ -57,8 +58,8 @@ pub(crate) fn begins_as_zero(recording: &Recording) -> bool {
 }
 
 /// Returns, for each key, the earliest position at which 0 may have been written.
-fn zeros_written<'r>(all: &[RecordedOperation<'r>]) -> SortedMap<Option<&'r Datum>, u32> {
-    let mut written = SortedMap::new();
+fn zeros_written<'r>(all: &[RecordedOperation<'r>]) -> BTreeMap<Option<&'r Datum>, u32> {
+    let mut written = BTreeMap::new();
     for operation in all.iter().filter(|operation| register_function(operation.f()) == Some(Function::Write)) {
         if *operation.argument() == Datum::Int(0) && operation.outcome != Outcome::Fail {
             written.entry(operation.key()).or_insert(operation.began);
@@ -88,7 +89,7 @@ impl Registers {
                 line: operation.invocation.line,
                 f: operation.f().to_owned(),
             })?;
-            let precedes_zero_writes = |zeros: &SortedMap<_, u32>| {
+            let precedes_zero_writes = |zeros: &BTreeMap<_, u32>| {
                 zeros.get(&operation.key()).is_none_or(|written| operation.ended < Some(*written))
             };
             let reads_initial_zero = f == Function::Read

@@ -14,7 +14,7 @@ pub(crate) mod events;
 pub(crate) mod from_recording;
 pub(crate) mod jsonl;
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::event::{Function, History, OpIndex, Outcome, ProcessId};
 use crate::util::hash::Interner;
@@ -177,7 +177,7 @@ impl Registers {
 pub(crate) struct Sessions {
     /// The session of each process below `SMALL`, or `u32::MAX` if the process has none.
     small: Vec<u32>,
-    large: SortedMap<u64, u32>,
+    large: BTreeMap<u64, u32>,
     /// The number of sessions that have been started.
     pub(crate) count: u32,
 }

@@ -13,8 +13,6 @@ pub mod notation;
 
 use thiserror::Error;
 
-use hearsay_support::OrderBy;
-
 use super::event::{OpIndex, Outcome, ProcessId};
 use crate::util::hash::{Interner, PairInterner};
 use list_store::SharedPrefix;
@@ -365,7 +363,7 @@ impl TransactionHistoryBuilder {
 /// Sorts the transactions by invocation time. The sort is stable.
 fn sorted(history: TransactionHistory) -> TransactionHistory {
     let mut order: Vec<u32> = (0..history.transactions.len() as u32).collect();
-    order.order_by_number(|at| history.transactions[*at as usize].invoked);
+    order.sort_by_cached_key(|at| history.transactions[*at as usize].invoked);
     let mut transactions = Vec::with_capacity(order.len());
     let mut operations = Vec::with_capacity(history.operations.len());
     let mut versions = Vec::with_capacity(history.versions.len());

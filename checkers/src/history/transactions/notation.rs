@@ -8,8 +8,6 @@
 //! untimed                                # times mean nothing between processes
 //! ```
 
-use hearsay_support::OrderBy;
-
 use super::{MicroOp, TransactionHistory, TransactionHistoryBuilder, Value};
 use crate::dsl::NotationError;
 use crate::history::event::{OpIndex, Outcome, ProcessId};
@@ -48,7 +46,7 @@ pub fn transactions(text: &str) -> Result<TransactionHistory, NotationError> {
         events.push((*from, at * 2));
         events.extend(to.map(|to| (to, at * 2 + 1)));
     }
-    events.order_by(Ord::cmp);
+    events.sort_by(Ord::cmp);
     for (at, from, to, code) in lines {
         let index = events.binary_search(&(from, at * 2)).expect("the event was added above") as u64;
         line(&mut builder, index, from, to, code).map_err(|problem| NotationError::Line { line: at + 1, problem })?;

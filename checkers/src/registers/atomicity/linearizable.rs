@@ -27,7 +27,7 @@
 //! linearizability: sorting the operations by version, with each write before its reads, respects
 //! real time. If no such order is found, the search decides.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use super::sequential;
 use crate::checker::case::Case;
@@ -232,7 +232,7 @@ fn check_values(case: &Case, options: &CheckOptions) -> Verdict {
     let Ok(history) = case.named_history() else {
         return check_guarantee(CHECKER.name, GUARANTEE, case, options);
     };
-    let duplicate_keys: SortedSet<String> =
+    let duplicate_keys: BTreeSet<String> =
         by_key(&history).iter().filter(|key| key.duplicate.is_some()).map(|key| key.key.to_owned()).collect();
     if duplicate_keys.is_empty() {
         let verdict = check_guarantee(CHECKER.name, GUARANTEE, case, options);
@@ -283,7 +283,7 @@ fn confirm_null_reads(history: &History, options: &CheckOptions, verdict: Verdic
                 GUARANTEE,
             )
     });
-    let ambiguous_keys: SortedSet<&str> = ambiguous_keys.map(|key| key.key).collect();
+    let ambiguous_keys: BTreeSet<&str> = ambiguous_keys.map(|key| key.key).collect();
     if ambiguous_keys.is_empty() {
         return verdict;
     }

@@ -12,7 +12,9 @@
 //! ([`crate::search`]) over a register that remembers two versions. The search can be exponential
 //! in the number of concurrent operations, and gives `unknown` if it exceeds its budget.
 
-use hearsay_support::{SortedSet, parallel};
+use std::collections::BTreeSet;
+
+use hearsay_support::parallel;
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
@@ -38,7 +40,7 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Tries the zone algorithm on every key, and passes the unproven keys to the general check.
 fn check(case: &Case, options: &CheckOptions) -> Verdict {
     // `held` is the set of keys that are proven 2-atomic.
-    let mut held = SortedSet::new();
+    let mut held = BTreeSet::new();
     let mut counted = PriorCounts::default();
     if let Ok(registers) = case.registers()
         && registers.clock != Clock::Nothing
@@ -61,7 +63,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 }
 
 /// Returns the keys that the zone algorithm proves 2-atomic, with their evidence counts.
-fn keys_that_hold(registers: &Registers, options: &CheckOptions) -> (SortedSet<String>, PriorCounts) {
+fn keys_that_hold(registers: &Registers, options: &CheckOptions) -> (BTreeSet<String>, PriorCounts) {
     let mut ops_by_key: Vec<Vec<u32>> = vec![Vec::new(); registers.keys.len()];
     // Whether a key has tied times within a session, so that times alone do not give the order.
     let mut has_ties = vec![false; registers.keys.len()];
@@ -80,7 +82,7 @@ fn keys_that_hold(registers: &Registers, options: &CheckOptions) -> (SortedSet<S
         let is_over = accesses.len() as u64 > options.budget.steps_max || options.budget.is_over();
         (!is_over && check_last_two(&accesses) == TimingResult::Valid).then(|| count(&accesses))
     });
-    let mut held = (SortedSet::new(), PriorCounts::default());
+    let mut held = (BTreeSet::new(), PriorCounts::default());
     for (key, counted) in keys.into_iter().zip(results) {
         let Some(counted) = counted else { continue };
         held.0.insert(registers.keys[key].to_string());
@@ -109,7 +111,7 @@ fn count(accesses: &[Access]) -> PriorCounts {
     let mut operations = accesses.iter().filter(|access| access.ended.is_some()).count();
     let open = || accesses.iter().filter(|access| access.ended.is_none()).map(|access| access.value);
     if open().next().is_some() {
-        let seen: SortedSet<Option<u64>> = reads().map(|read| read.value).collect();
+        let seen: BTreeSet<Option<u64>> = reads().map(|read| read.value).collect();
         operations += open().filter(|value| seen.contains(value)).count();
     }
     let observations = first.map_or(0, |first| reads().filter(|read| read.began > first).count());

@@ -3,8 +3,9 @@
 //! The history does not show such a context. It may cover every value that the client has read or written, and the
 //! values that those have replaced. Sets are positions in the list of the changes of one key.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use fixedbitset::FixedBitSet;
-use hearsay_support::{SortedMap, SortedSet};
 
 use crate::history::event::Operation;
 
@@ -12,19 +13,19 @@ use crate::history::event::Operation;
 pub(super) struct ClientContexts {
     /// The number of client slots. A context can outlive a process and a session, but not its slot.
     slots: u64,
-    of_clients: SortedMap<u64, FixedBitSet>,
+    of_clients: BTreeMap<u64, FixedBitSet>,
     of_changes: Vec<FixedBitSet>,
     /// The clients whose latest read was unanswered. A late reply may have given them any context.
-    unanswered: SortedSet<u64>,
+    unanswered: BTreeSet<u64>,
 }
 
 impl ClientContexts {
     pub(super) fn new(slots: u64) -> ClientContexts {
         ClientContexts {
             slots: slots.max(1),
-            of_clients: SortedMap::new(),
+            of_clients: BTreeMap::new(),
             of_changes: Vec::new(),
-            unanswered: SortedSet::new(),
+            unanswered: BTreeSet::new(),
         }
     }
 

@@ -7,8 +7,6 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_support::OrderBy;
-
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
 use crate::verdict::reason::Inconclusive;
 
@@ -40,7 +38,7 @@ pub(super) fn refute(
     let mut dead_ends = vec![0_u64; deletes.len()];
     let mut allowed = FIRST_DEAD_ENDS;
     loop {
-        order.order_by_key(|gap| (deletes[*gap].len() > 1, Reverse(dead_ends[*gap])));
+        order.sort_by_key(|gap| (deletes[*gap].len() > 1, Reverse(dead_ends[*gap])));
         let mut levels = vec![Level::default(); order.len()];
         // The levels that have chosen each delete, in ascending order.
         let mut users = BTreeMap::<usize, Vec<usize>>::new();
@@ -74,7 +72,7 @@ pub(super) fn refute(
             levels[back].culprits.extend(culprits);
             levels[back].failed.extend(failed);
             depth = back;
-            remaining = remaining - 1;
+            remaining -= 1;
             dead_ends[gap] += 1;
 
             if *steps > budget.steps_max {

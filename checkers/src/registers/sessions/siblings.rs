@@ -13,8 +13,9 @@
 //! The client of a subject may keep a larger context. The check then infers nothing about deletes, and
 //! [`ClientContexts`] decides whether a missing value can have been replaced.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use fixedbitset::FixedBitSet;
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::client_contexts::ClientContexts;
 use super::delete_choice;
@@ -68,11 +69,11 @@ struct Context {
 #[derive(Default)]
 struct Inferred {
     /// For each write, the blind deletes that did not remove it, and the latest read that proved so.
-    survived: SortedMap<OpIndex, (FixedBitSet, OpIndex)>,
+    survived: BTreeMap<OpIndex, (FixedBitSet, OpIndex)>,
     /// The delete that a read observed.
-    observed: SortedMap<OpIndex, OpIndex>,
+    observed: BTreeMap<OpIndex, OpIndex>,
     /// The time by which a delete had taken effect, if only that delete explains some read.
-    applied_by: SortedMap<OpIndex, u64>,
+    applied_by: BTreeMap<OpIndex, u64>,
     has_grown: bool,
 }
 
@@ -121,14 +122,14 @@ struct Replay<'h> {
     /// The writes and deletes that have begun and did not fail, each with the writes that it replaces.
     changes: Vec<(&'h Operation, FixedBitSet)>,
     /// The position of each write, by its value.
-    writes: SortedMap<u64, usize>,
+    writes: BTreeMap<u64, usize>,
     deletes: Vec<usize>,
     blind: FixedBitSet,
     client_contexts: Option<ClientContexts>,
     /// The knowledge that a reader of a change takes over from its writer.
-    inherited: SortedMap<Change<'h>, Knowledge>,
+    inherited: BTreeMap<Change<'h>, Knowledge>,
     inferred: Inferred,
-    sessions: SortedMap<ProcessId, Session>,
+    sessions: BTreeMap<ProcessId, Session>,
     all_reads: Knowledge,
     possibly_stale: u64,
     /// Whether several deletes can explain some missing write.
@@ -160,7 +161,7 @@ pub(crate) fn check(
     let mut steps: Vec<Step<'_>> =
         history.operations.iter().map(|operation| Step { operation, values: None }).collect();
     steps.extend(reads.map(|operation| Step { operation, values: Some(values_read(operation)) }));
-    steps.order_by_key(|Step { operation, values }| {
+    steps.sort_by_key(|Step { operation, values }| {
         let time = match operation.completed {
             Some(completed) if values.is_some() => completed,
             _ => operation.invoked,
@@ -168,7 +169,7 @@ pub(crate) fn check(
         (time, operation.index)
     });
     let all: Vec<&Step<'_>> = steps.iter().collect();
-    let mut keys: SortedMap<&str, Vec<&Step<'_>>> = SortedMap::new();
+    let mut keys: BTreeMap<&str, Vec<&Step<'_>>> = BTreeMap::new();
     for step in &steps {
         keys.entry(&step.operation.key).or_default().push(step);
     }
@@ -472,7 +473,7 @@ impl<'h> Replay<'h> {
         for Gap { deletes, .. } in &mut gaps {
             deletes.retain(|delete| self.blind.contains(*delete));
             // The delete that ends first is of the least use to later gaps.
-            deletes.order_by_key(|delete| (self.changes[*delete].0.completed.unwrap_or(u64::MAX), *delete));
+            deletes.sort_by_key(|delete| (self.changes[*delete].0.completed.unwrap_or(u64::MAX), *delete));
         }
 
         let deletes: Vec<&[usize]> = gaps.iter().map(|gap| &gap.deletes[..]).collect();
@@ -480,7 +481,7 @@ impl<'h> Replay<'h> {
         let refuted = delete_choice::refute(&deletes, |a, b| excludes(a, b) || excludes(b, a), budget, steps)?;
         Ok(refuted.and_then(|refuted| {
             let Gap { read, write, .. } = gaps[*refuted.last()?];
-            let operations: SortedSet<_> = refuted.iter().flat_map(|gap| [gaps[*gap].write.index, gaps[*gap].read.index]).collect();
+            let operations: BTreeSet<_> = refuted.iter().flat_map(|gap| [gaps[*gap].write.index, gaps[*gap].read.index]).collect();
             let Operation { key, process, index, .. } = read;
 let value = write.value?;
             let sentence = format!(

@@ -13,9 +13,7 @@
 //! times say little about the position of an unobserved delete. A last attempt therefore repairs an
 //! order by repeatedly moving a delete to where a read needs one. Each order costs O(n log n).
 
-use std::collections::BTreeMap;
-
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::graph::{Node, Version, VersionGraph, Visit};
 use crate::checker::guarantee::Guarantee;
@@ -54,7 +52,7 @@ pub(crate) fn explains_reads_by_moving_deletes(graph: &VersionGraph<'_>, guarant
 pub(crate) fn explains_reads_by_reported_versions(graph: &VersionGraph<'_>, guarantee: Guarantee) -> bool {
     let version = |position: u32| graph.semantics.versions.get(graph.history.operation(position).index);
     let mut changes: Vec<(usize, &Node)> = graph.nodes.iter().enumerate().collect();
-    changes.order_by_key(|(_, node)| node.begun);
+    changes.sort_by_key(|(_, node)| node.begun);
 
     // A change without a version starts next to the change that began before it.
     let mut priority = vec![0; graph.nodes.len()];
@@ -72,7 +70,7 @@ pub(crate) fn explains_reads_by_reported_versions(graph: &VersionGraph<'_>, guar
 fn move_deletes(graph: &VersionGraph<'_>, guarantee: Guarantee, mut priority: Vec<u64>) -> bool {
     // Count the moves per read and delete. Rotating through the deletes stops two reads from
     // competing for the same one forever.
-    let mut moves = SortedMap::<(OpIndex, u32), u32>::new();
+    let mut moves = BTreeMap::<(OpIndex, u32), u32>::new();
     for _ in 0..(MOVE_VISITS_MAX / graph.visits.len().max(1)).clamp(1, MOVES_MAX) {
         let Some(ordered) = OrderedGraph::sort_by_priority(&priority, graph, guarantee) else {
             return false;
@@ -131,7 +129,7 @@ struct MissingDelete<'g> {
     /// The position after which the read needs a delete.
     floor: u64,
     /// The positions of the deletes that other `null` reads observed.
-    seen: SortedSet<u64>,
+    seen: BTreeSet<u64>,
 }
 
 /// A delete with its position in the version order and its node in the graph.
@@ -184,7 +182,7 @@ impl<'g> OrderedGraph<'g> {
             }
         }
 
-        deletes.order_by_number(|delete| delete.position);
+        deletes.sort_by_cached_key(|delete| delete.position);
         begun.sort_unstable();
         for at in (1..begun.len()).rev() {
             begun[at - 1].1 = begun[at - 1].1.min(begun[at].1);
@@ -198,17 +196,17 @@ impl<'g> OrderedGraph<'g> {
         let mut visits: Vec<&Visit> = self.graph.visits.iter().collect();
         let operation = |visit: &Visit| self.graph.history.operation(visit.operation);
         if self.guarantee.real_time {
-            visits.order_by_pair(|visit| (operation(visit).invoked, u64::from(visit.operation)));
+            visits.sort_by_cached_key(|visit| (operation(visit).invoked, u64::from(visit.operation)));
         }
 
         // `ends` maps completion times to positions. `completed_floor` is the newest position among
         // the operations that completed before the current one.
         let mut ends = BTreeMap::<u64, u64>::new();
         let mut completed_floor = 0;
-        let mut session_floors = SortedMap::new();
+        let mut session_floors = BTreeMap::new();
         // For each delete position, the first read that advanced to it and that read's floor.
-        let mut first_observers = SortedMap::<u64, (&Operation, u64)>::new();
-        let missing = |(read, floor), first_observers: &SortedMap<u64, _>| MissingDelete {
+        let mut first_observers = BTreeMap::<u64, (&Operation, u64)>::new();
+        let missing = |(read, floor), first_observers: &BTreeMap<u64, _>| MissingDelete {
             read,
             floor,
             seen: first_observers.keys().copied().collect(),

@@ -35,7 +35,7 @@
 //! lost: a *some delete* node has only one operation, so the times of the other nodes already imply
 //! every path through it.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::indexes::{CompletedOperations, Delete, Deletes, Floor, earliest};
 use super::observed::{Confirmation, confirmed_pairs};
@@ -160,7 +160,7 @@ pub(crate) struct VersionGraph<'k> {
 impl<'k> VersionGraph<'k> {
     /// Builds the graph of a key for the guarantee `required`.
     pub(crate) fn new(history: &'k KeyHistory<'k>, required: Guarantee, semantics: &'k Semantics) -> VersionGraph<'k> {
-        VersionGraph::assuming(history, required, semantics, &SortedMap::new())
+        VersionGraph::assuming(history, required, semantics, &BTreeMap::new())
     }
 
     /// Builds the graph in which the `null` reads at some positions observed the given nodes.
@@ -168,7 +168,7 @@ impl<'k> VersionGraph<'k> {
         history: &'k KeyHistory<'k>,
         required: Guarantee,
         semantics: &'k Semantics,
-        assumed: &SortedMap<u32, u32>,
+        assumed: &BTreeMap<u32, u32>,
     ) -> VersionGraph<'k> {
         let real_time_writes = semantics.real_time_writes;
         let mut graph = VersionGraph {
@@ -217,7 +217,7 @@ impl<'k> VersionGraph<'k> {
     }
 
     /// Matches each relevant operation to the node of its version, session by session.
-    fn add_visits(&mut self, required: Guarantee, assumed: &SortedMap<u32, u32>, finished: &CompletedOperations) {
+    fn add_visits(&mut self, required: Guarantee, assumed: &BTreeMap<u32, u32>, finished: &CompletedOperations) {
         let history = self.history;
         let mut operations = history.reads.clone();
         // An indeterminate change follows the earlier operations of its session, but it binds no
@@ -229,13 +229,14 @@ impl<'k> VersionGraph<'k> {
             let counts = |change: &&u32| all_changes || history.operation(**change).acknowledged().is_some();
             operations.extend(changes.filter(counts));
         }
-        operations
-            .order_by_pair(|position| (self.semantics.session(history.operation(*position)).0, u64::from(*position)));
+        operations.sort_by_cached_key(|position| {
+            (self.semantics.session(history.operation(*position)).0, u64::from(*position))
+        });
 
         let mut node_of_delete: Vec<(u32, u32)> = Vec::with_capacity(history.deletes.len());
         node_of_delete
             .extend(history.deletes.iter().zip(self.first_delete_node()..).map(|(delete, node)| (*delete, node)));
-        node_of_delete.order_by(Ord::cmp);
+        node_of_delete.sort_by(Ord::cmp);
         let deletes = Deletes::new(history, self.semantics);
 
         let mut previous_session = None;
@@ -457,7 +458,7 @@ impl<'k> VersionGraph<'k> {
 
     /// Adds a family of two for each pair of changes whose order was observed.
     fn add_confirmed_pairs(&mut self) {
-        let node_of: SortedMap<&u32, u32> = self.history.writes.iter().chain(&self.history.deletes).zip(1..).collect();
+        let node_of: BTreeMap<&u32, u32> = self.history.writes.iter().chain(&self.history.deletes).zip(1..).collect();
         for ((older, newer), confirmation) in confirmed_pairs(self.history, self.guarantee, self.semantics) {
             let older = Member { node: node_of[&older], enter: 0, exit: NEVER_EXITS };
             let newer = Member { node: node_of[&newer], enter: NEVER_ENTERS, exit: 1 };
@@ -578,7 +579,7 @@ fn create_nodes(history: &KeyHistory<'_>, semantics: &Semantics) -> Vec<Node> {
 
 /// Merges the members of each node into one, with the lowest `enter` and the highest `exit`.
 fn merge_members(mut members: Vec<Member>) -> Vec<Member> {
-    members.order_by_number(|member| u64::from(member.node));
+    members.sort_by_cached_key(|member| u64::from(member.node));
     members.dedup_by(|later, merged_member| {
         let same = later.node == merged_member.node;
         if same {

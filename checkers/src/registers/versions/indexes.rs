@@ -1,8 +1,6 @@
 //! Indexes of one key's operations by time, from which the version graph finds the versions that a
 //! read must reflect and the deletes that it can have observed.
 
-use hearsay_support::OrderBy;
-
 use crate::checker::guarantee::SessionGuarantee;
 use crate::checker::semantics::Semantics;
 use crate::history::by_key::{KeyHistory, Origin};
@@ -45,7 +43,7 @@ impl Deletes {
             Delete { number, begun: delete.invoked, visible_at: delete.acknowledged().unwrap_or(u64::MAX) }
         });
         let mut by_end: Vec<Delete> = deletes.collect();
-        by_end.order_by_pair(|delete| (delete.visible_at, u64::from(delete.number)));
+        by_end.sort_by_cached_key(|delete| (delete.visible_at, u64::from(delete.number)));
         let mut begun_min_from: Vec<u64> = by_end.iter().map(|delete| delete.begun).collect();
         let mut earliest_from: Vec<u64> =
             by_end.iter().map(|delete| earliest(history, history.deletes[delete.number as usize], semantics)).collect();

@@ -14,8 +14,6 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use hearsay_support::OrderBy;
-
 use crate::history::by_key::{KeyHistory, Origin};
 
 /// The kinds of steps, in their order at equal deadlines.
@@ -68,7 +66,7 @@ fn steps(key: &KeyHistory<'_>) -> Option<Vec<Step>> {
 
     let zones = steps.extract_if(.., |step| step.deadline < step.begin);
     let mut zones: Vec<(u128, u128)> = zones.map(|write| (write.deadline, write.begin)).collect();
-    zones.order_by(Ord::cmp);
+    zones.sort_by(Ord::cmp);
     for step in &mut steps {
         let earlier = &zones[..zones.partition_point(|(from, _)| *from <= step.deadline)];
         if let Some((from, _)) = earlier.last().filter(|(_, until)| step.deadline < *until) {
@@ -80,14 +78,14 @@ fn steps(key: &KeyHistory<'_>) -> Option<Vec<Step>> {
     }
 
     steps.extend(zones.iter().map(|&(from, _)| Step { deadline: from, kind: Kind::Zone, begin: from }));
-    steps.order_by(Ord::cmp);
+    steps.sort_by(Ord::cmp);
     Some(steps)
 }
 
 /// Returns whether every `null` read gets a time at which the register is empty.
 fn sweep(steps: &[Step]) -> bool {
     let mut future_deletes: Vec<usize> = (0..steps.len()).filter(|at| steps[*at].kind == Kind::Delete).collect();
-    future_deletes.order_by_key(|at| Reverse(steps[*at].begin));
+    future_deletes.sort_by_key(|at| Reverse(steps[*at].begin));
     let mut unused_deletes = BinaryHeap::new();
     // While the register is empty, `since` is the time of the latest delete. Otherwise it is the time at which
     // the register stopped being empty.
@@ -123,7 +121,6 @@ fn sweep(steps: &[Step]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use hearsay_support::OrderBy;
     use proptest::prelude::*;
 
     use super::*;
@@ -165,7 +162,7 @@ mod tests {
                 error: None,
             });
         }
-        operations.order_by_key(|operation| operation.invoked);
+        operations.sort_by_key(|operation| operation.invoked);
         History { operations, ..History::default() }
     }
 

@@ -3,7 +3,7 @@
 //! The search takes a read that fits no delete, and assumes in turn that it observed each possible
 //! version. If every assumption leads to a cycle, the guarantee is violated.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::deletes::{may_observe, unexplained_read};
 use super::explanation::{Explanation, explain_cycle};
@@ -25,13 +25,13 @@ pub(crate) enum Decision {
 
 /// Decides the guarantee for an acyclic graph.
 pub(crate) fn decide(graph: &VersionGraph<'_>, guarantee: Guarantee) -> Decision {
-    Search { guarantee, assumed: SortedMap::new(), work: 0 }.decide(graph)
+    Search { guarantee, assumed: BTreeMap::new(), work: 0 }.decide(graph)
 }
 
 struct Search {
     guarantee: Guarantee,
     /// The node that each `null` read is assumed to have observed, by the read's position.
-    assumed: SortedMap<u32, u32>,
+    assumed: BTreeMap<u32, u32>,
     work: usize,
 }
 
@@ -76,7 +76,7 @@ impl Search {
             history.key, read.process, read.index
         );
         explanation.sentences.insert(0, claim);
-        let mut listed = SortedSet::new();
+        let mut listed = BTreeSet::new();
         explanation.operations = operations.into_iter().filter(|index| listed.insert(*index)).collect();
         Decision::Violated(explanation)
     }

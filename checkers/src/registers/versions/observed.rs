@@ -5,7 +5,7 @@
 //! looks for. Real time alone does not prove it either, because the earlier of two concurrent writes
 //! may win. So one write counts as older than another only if both agree.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::checker::guarantee::SessionGuarantee;
 use crate::checker::semantics::Semantics;
@@ -43,8 +43,8 @@ pub(crate) fn confirmed_pairs(
     key: &KeyHistory<'_>,
     checked: SessionGuarantee,
     semantics: &Semantics,
-) -> SortedMap<(u32, u32), Confirmation> {
-    let mut pairs = SortedMap::new();
+) -> BTreeMap<(u32, u32), Confirmation> {
+    let mut pairs = BTreeMap::new();
     if let Some(last) = semantics.final_values.get(key.key).and_then(|value| write_of(key, *value)) {
         pairs.extend(key.writes.iter().chain(&key.deletes).map(|older| ((*older, last), Confirmation::FinalValue)));
     }
@@ -56,7 +56,7 @@ pub(crate) fn confirmed_pairs(
         pairs.insert((first.change, second.change), confirmation);
     }
 
-    let visible: SortedMap<_, _> = key.writes.iter().zip(key.write_visibility_times()).collect();
+    let visible: BTreeMap<_, _> = key.writes.iter().zip(key.write_visibility_times()).collect();
     pairs.retain(|(older, newer), _| {
         let visible_at = visible.get(older).map(|(time, _)| *time).or(key.operation(*older).acknowledged());
         visible_at.is_some_and(|time| semantics.precedes(time, key.operation(*newer)))
@@ -82,7 +82,7 @@ fn session_pairs(key: &KeyHistory<'_>, checked: SessionGuarantee, semantics: &Se
 
     let mut positions = [&key.reads[..], &key.writes, &key.deletes].concat();
     positions.sort_unstable();
-    let mut sessions = SortedMap::<ProcessId, Recent>::new();
+    let mut sessions = BTreeMap::<ProcessId, Recent>::new();
     let mut pairs = Vec::new();
     for position in positions {
         let operation = key.operation(position);

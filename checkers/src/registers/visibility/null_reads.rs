@@ -8,8 +8,6 @@
 
 use std::cmp::Reverse;
 
-use hearsay_support::OrderBy;
-
 use super::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
 use crate::history::event::Function;
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN, begun_after, begun_later};
@@ -98,10 +96,10 @@ pub(super) fn refute_all_sources(graph: &mut Graph<'_>, is_violated: impl Fn(&Gr
 
 /// Groups the deletes of a key by their chain. The chain with the latest delete comes first.
 fn by_chain(mut deletes: Vec<(u32, u32)>) -> Vec<Vec<u32>> {
-    deletes.order_by(Ord::cmp);
+    deletes.sort_by(Ord::cmp);
     let chains = deletes.chunk_by(|a, b| a.0 == b.0).map(|chain| chain.iter().map(|(_, node)| *node).collect());
     let mut chains: Vec<Vec<u32>> = chains.collect();
-    chains.order_by_key(|chain| Reverse(chain.last().copied()));
+    chains.sort_by_key(|chain| Reverse(chain.last().copied()));
     chains
 }
 

@@ -7,7 +7,9 @@
 //! form a prefix, so one counter per chain describes them. Time and memory are proportional to
 //! nodes times chains, and the caller checks this against the budget.
 
-use hearsay_support::{OrderBy, SortedMap, raise_each};
+use std::collections::BTreeMap;
+
+use hearsay_support::raise_each;
 
 use crate::history::event::Outcome;
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};
@@ -36,7 +38,7 @@ pub(crate) struct SessionOrder {
     pub(crate) lengths: Vec<u32>,
     /// The indeterminate changes that directly follow a node but are not in its chain, because the
     /// session continued without waiting for them.
-    pub(crate) branches: SortedMap<u32, Vec<u32>>,
+    pub(crate) branches: BTreeMap<u32, Vec<u32>>,
 }
 
 impl SessionOrder {
@@ -49,7 +51,7 @@ impl SessionOrder {
             chain: vec![NONE; count],
             position: vec![0; count],
             lengths: Vec::new(),
-            branches: SortedMap::new(),
+            branches: BTreeMap::new(),
         };
 
         // For each session, the chain and last node of its reads and of its writes.
@@ -231,7 +233,7 @@ impl ByKey {
             })
             .collect();
         // The nodes of a chain are already in order, and the sort is stable.
-        sorted.order_by_number(|(sort_key, _)| *sort_key);
+        sorted.sort_by_cached_key(|(sort_key, _)| *sort_key);
         let mut by_key = ByKey { keys: Vec::new(), groups: Vec::new(), members: Vec::with_capacity(sorted.len()) };
         let mut last = None;
         for (sort_key, node) in sorted {

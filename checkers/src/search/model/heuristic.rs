@@ -10,9 +10,7 @@
 //! cannot cause a wrong verdict. A search with a size limit uses it only to choose which partial
 //! orders to keep, and any complete order that the search finds is valid.
 
-use std::collections::VecDeque;
-
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::{BTreeMap, VecDeque};
 
 use super::Call;
 use crate::history::recording::datum::Datum;
@@ -65,7 +63,7 @@ pub(super) fn turns<M: SequentialModel<Call = Call>>(
 
 /// Pairs each put with its take. Equal values are paired in order of invocation.
 fn puts(calls: &[Called<Call>]) -> Vec<Put> {
-    let mut taken: SortedMap<&Datum, VecDeque<usize>> = SortedMap::new();
+    let mut taken: BTreeMap<&Datum, VecDeque<usize>> = BTreeMap::new();
     for (at, called) in calls.iter().enumerate() {
         let result = called.call.result.as_ref();
         if let Some(result) = result.filter(|result| !result.is_nil() && **result != called.call.argument) {
@@ -110,6 +108,6 @@ fn end_of(calls: &[Called<Call>], taken: Option<usize>) -> u64 {
 /// Returns the indices of `puts`, sorted by the key that `first` gives each index.
 fn sorted(puts: &[Put], first: impl Fn(usize) -> u64) -> Vec<u32> {
     let mut order: Vec<u32> = (0..puts.len() as u32).collect();
-    order.order_by_pair(|at| (first(*at as usize), u64::from(*at)));
+    order.sort_by_cached_key(|at| (first(*at as usize), u64::from(*at)));
     order
 }

@@ -42,10 +42,9 @@
 mod heuristic;
 mod nondeterministic;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::hash::Hash;
-
-use hearsay_support::SortedMap;
 
 use super::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use super::counterexample::Core;
@@ -212,7 +211,7 @@ pub(crate) fn check_as_recorded<M: Model>(name: &str, model: &M, case: &Case, op
         }
     };
 
-    let mut objects: SortedMap<Option<Datum>, Object<Vec<Called<Call>>>> = SortedMap::new();
+    let mut objects: BTreeMap<Option<Datum>, Object<Vec<Called<Call>>>> = BTreeMap::new();
     for operation in operations.all.iter().filter(|operation| operation.outcome != Outcome::Fail) {
         let call = Call::of(operation);
         let key = model.key(&call);

@@ -15,7 +15,7 @@
 //! Ambiguous splits never cause a violation, because the fallback reasons only about substrings and
 //! lengths. This module does not determine which of two equal appends a read contains.
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::known_order::{Decided, Placed, contradiction};
 use crate::search::frontier::Called;
@@ -75,7 +75,7 @@ impl Work<'_> {
 /// The appended strings.
 struct Parts<'c> {
     /// The indices of the calls that appended each string.
-    calls: SortedMap<&'c str, Vec<usize>>,
+    calls: BTreeMap<&'c str, Vec<usize>>,
     /// The distinct lengths of the strings, in bytes.
     lengths: Vec<usize>,
 }
@@ -90,7 +90,7 @@ struct Parsed {
 
 impl<'c> Parts<'c> {
     fn new(calls: &'c [Called<AppendCall>]) -> Parts<'c> {
-        let mut calls_by_text: SortedMap<&str, Vec<usize>> = SortedMap::new();
+        let mut calls_by_text: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
         for (at, call) in calls.iter().enumerate() {
             if let AppendCall::Append(text) = &call.call
                 && !text.is_empty()
@@ -194,7 +194,7 @@ impl Appended<'_, '_> {
 
         // Match equal appends in order of completion. Success gives a valid order, but failure
         // proves nothing, because another matching may work.
-        let mut unmatched: SortedMap<&str, std::vec::IntoIter<usize>> = SortedMap::new();
+        let mut unmatched: BTreeMap<&str, std::vec::IntoIter<usize>> = BTreeMap::new();
         let mut is_unambiguous = true;
         let mut all: Vec<Placed> = Vec::with_capacity(self.calls.len());
         // The nth append gets position `2 * n`, and a read that ends with it gets `2 * n + 1`.
@@ -208,7 +208,7 @@ impl Appended<'_, '_> {
         for (at, text) in (1..).zip(&texts) {
             let appends = unmatched.entry(text).or_insert_with(|| {
                 let mut calls = self.parts.calls[text].clone();
-                calls.order_by_pair(|call| (self.ended(*call), *call as u64));
+                calls.sort_by_cached_key(|call| (self.ended(*call), *call as u64));
                 calls.into_iter()
             });
             let Some(call) = appends.next() else {
@@ -339,7 +339,7 @@ impl Appended<'_, '_> {
         let lost_append = [first, other].into_iter().filter_map(|read| self.lost_append(read, 0)).next();
         Some(lost_append.unwrap_or_else(|| {
             let mut reads = [first.0, other.0];
-            reads.order_by_pair(|read| (self.ended(*read), *read as u64));
+            reads.sort_by_cached_key(|read| (self.ended(*read), *read as u64));
             Decided::violated(
                 "contradiction",
                 reads.to_vec(),
@@ -432,7 +432,7 @@ impl Appended<'_, '_> {
                 puts.push((call.began, self.ended(at), text));
             }
         }
-        puts.order_by(Ord::cmp);
+        puts.sort_by(Ord::cmp);
 
         // A running maximum: the latest time at which any put so far may have taken effect.
         let mut until: Vec<u64> = puts.iter().map(|(_, ended, _)| *ended).collect();
@@ -440,7 +440,7 @@ impl Appended<'_, '_> {
             until[at] = until[at].max(until[at - 1]);
         }
 
-        let texts: SortedSet<&str> = puts.iter().map(|(_, _, text)| *text).collect();
+        let texts: BTreeSet<&str> = puts.iter().map(|(_, _, text)| *text).collect();
         let mut scanned_bytes = 0;
         for (read, text) in &self.reads {
             scanned_bytes += text.len() as u64 + texts.len() as u64;

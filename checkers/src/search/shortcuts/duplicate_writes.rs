@@ -21,7 +21,7 @@
 //! The algorithm takes O(n log n) time. An indeterminate write need not take effect if no read
 //! observed it. Compare-and-set is not supported.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::two_atomic::{Access, TimingResult};
 
@@ -73,7 +73,7 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
     // Create the initial version, and then one version for each write.
     let mut versions =
         vec![Version { first_end: 0, last_begin: 0, first_end_access: usize::MAX, last_begin_access: usize::MAX }];
-    let mut value_writes: SortedMap<Option<u64>, ValueWrites> = SortedMap::new();
+    let mut value_writes: BTreeMap<Option<u64>, ValueWrites> = BTreeMap::new();
     value_writes.entry(initial).or_default().completed.push(Write { began: 0, ended: 0, version: INITIAL });
     let mut completed: Vec<(u64, u64)> = Vec::new();
     for (at, access) in accesses.iter().enumerate().filter(|(_, access)| !access.is_read) {
@@ -94,8 +94,8 @@ pub(crate) fn decide(accesses: &[Access], initial: Option<u64>) -> TimingResult 
     }
 
     for value_writes in value_writes.values_mut() {
-        value_writes.completed.order_by_pair(|write| (write.began, write.version as u64));
-        value_writes.indeterminate.order_by_pair(|write| (write.began, write.version as u64));
+        value_writes.completed.sort_by_cached_key(|write| (write.began, write.version as u64));
+        value_writes.indeterminate.sort_by_cached_key(|write| (write.began, write.version as u64));
         let latest = value_writes.completed.iter().scan(0, |latest: &mut u64, write| {
             *latest = write.ended.max(*latest);
             Some(*latest)
@@ -213,7 +213,7 @@ impl ValueWrites {
 /// Finds two versions that must each precede the other, and returns the accesses that show it.
 fn contradiction(versions: &[Version]) -> Option<Vec<usize>> {
     let mut by_end: Vec<u32> = (0..versions.len() as u32).collect();
-    by_end.order_by_pair(|at| (versions[*at as usize].first_end, u64::from(*at)));
+    by_end.sort_by_cached_key(|at| (versions[*at as usize].first_end, u64::from(*at)));
     let version_at = |at: u32| &versions[at as usize];
 
     // For each prefix of `by_end`, the two versions with the latest invocations. The second is

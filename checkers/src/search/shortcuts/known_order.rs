@@ -6,8 +6,6 @@
 //! such pair, each operation can take effect at an instant between its start and its end, in the
 //! given order. The history is then linearizable.
 
-use hearsay_support::OrderBy;
-
 use crate::search::counterexample::{Core, Why};
 
 /// The result of a shortcut for one object.
@@ -56,7 +54,7 @@ pub(crate) struct Placed {
 /// Finds a pair `(early, late)` in which `late` is ordered after `early` but completed before
 /// `early` started. Returns the pair that is easiest to explain. Sorts `all` by position.
 pub(crate) fn contradiction(all: &mut [Placed]) -> Option<(Placed, Placed)> {
-    all.order_by_key(|call| (call.place, call.began, call.call));
+    all.sort_by_key(|call| (call.place, call.began, call.call));
     // The loop visits the positions from last to first. Among the positions visited so far, entry 0
     // is the change (any call but a read) that completed first, and entry 1 is the read that
     // completed first.

@@ -37,8 +37,6 @@
 
 use std::iter::once;
 
-use hearsay_support::OrderBy;
-
 /// The offset added to all times, so that 0 precedes every operation.
 const TIME_OFFSET: u64 = 1;
 /// The index of the initial version.
@@ -194,8 +192,8 @@ fn order(zones: &[Zone]) -> Result<(), Vec<u32>> {
         // An unobserved indeterminate write never ends, so it falls into no chunk.
         if zone.is_forward() { forward.push(at) } else { others.push(at) }
     }
-    forward.order_by_pair(|at| (zone_at(*at).first_end, u64::from(*at)));
-    others.order_by_pair(|at| (zone_at(*at).last_begin(), u64::from(*at)));
+    forward.sort_by_cached_key(|at| (zone_at(*at).first_end, u64::from(*at)));
+    others.sort_by_cached_key(|at| (zone_at(*at).last_begin(), u64::from(*at)));
 
     // Each iteration forms one chunk. It consists of `forward[from..to]`, which spans the times
     // `begin..end`, and of the other zones `within` that span.

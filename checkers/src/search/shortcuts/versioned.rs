@@ -20,7 +20,7 @@
 //! constant is no version either. Versions that are mostly equal, or wrong more often than right, may
 //! be unrelated to the values, so they allow neither a violation nor a pass.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::known_order::{Decided, Placed, contradiction};
 use crate::search::frontier::Called;
@@ -81,7 +81,7 @@ pub(crate) fn decide(register: Register<'_>) -> Decided {
     let with_version =
         versions.iter().enumerate().filter_map(|(call, version)| Some(Versioned { version: (*version)?, call }));
     let mut sorted: Vec<Versioned> = with_version.collect();
-    sorted.order_by_key(|at| (at.version, is_read(calls[at.call].call), calls[at.call].began, at.call));
+    sorted.sort_by_key(|at| (at.version, is_read(calls[at.call].call), calls[at.call].began, at.call));
     match check_version_values(register, &sorted) {
         Ok(()) => {}
         Err(decided) => return decided,
@@ -239,7 +239,7 @@ impl<'c> VersionOrder<'c> {
         let ended = |call: usize| calls[call].ended.unwrap_or(u64::MAX);
 
         // The unversioned changes, grouped by stored value and sorted by invocation time.
-        let mut by_value: SortedMap<u32, Vec<usize>> = SortedMap::new();
+        let mut by_value: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
         for (at, call) in calls.iter().enumerate().filter(|(at, _)| versions[*at].is_none()) {
             if let Some(value) = stored_value(call.call) {
                 by_value.entry(value).or_default().push(at);
@@ -248,13 +248,13 @@ impl<'c> VersionOrder<'c> {
 
         // For each value, the index in its `by_value` list of the first change that may still be
         // usable.
-        let mut next: SortedMap<u32, usize> = SortedMap::new();
+        let mut next: BTreeMap<u32, usize> = BTreeMap::new();
         let mut used = vec![false; calls.len()];
         // Each entry is a position in `sorted`, a role, a start time and a call. Sorting gives the
         // order.
         let mut order: Vec<(usize, Role, u64, usize)> = Vec::with_capacity(calls.len());
         // The ranges of positions during which the register held each value.
-        let mut value_spans: SortedMap<u32, Vec<(usize, usize)>> = SortedMap::new();
+        let mut value_spans: BTreeMap<u32, Vec<(usize, usize)>> = BTreeMap::new();
         // The current value, the position since which the register has held it, and the last
         // versioned write.
         let mut value = initial;

@@ -15,9 +15,7 @@
 //! transactions of one client), or real time. A *walk* is a path that may repeat nodes, and a
 //! `mask` is a set of edge kinds as bits.
 
-use std::collections::VecDeque;
-
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::{BTreeMap, VecDeque};
 
 use super::{Components, Graph, INFERRED, PASS, RW, Rule, SESSION, TIME, WR, WW};
 use crate::transactions::budget::StepBudget;
@@ -128,13 +126,13 @@ pub(crate) fn is_in_class(class: Cycles, cycle: &[Step]) -> bool {
 /// transactions.
 pub(crate) fn simple_cycle(mut walk: Vec<Step>, accept: &dyn Fn(&[Step]) -> bool) -> Option<Vec<Step>> {
     'again: loop {
-        let mut at_node = SortedMap::new();
+        let mut at_node = BTreeMap::new();
         for (at, step) in walk.iter().enumerate() {
             if let Some(before) = at_node.insert(step.from, at) {
                 let inner = walk[before..at].to_vec();
                 let outer = [&walk[..before], &walk[at..]].concat();
                 let mut parts = [inner, outer];
-                parts.order_by_key(Vec::len);
+                parts.sort_by_key(Vec::len);
                 walk = parts.into_iter().find(|part| accept(part))?;
                 continue 'again;
             }

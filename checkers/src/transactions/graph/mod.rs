@@ -11,8 +11,6 @@
 //! Components are computed over pairs of a node and a phase, so they contain only the cycles that
 //! match the pattern. A `mask` is a set of edge kinds as bits.
 
-use hearsay_support::OrderBy;
-
 pub(crate) mod cycles;
 pub(crate) mod precedence;
 
@@ -233,7 +231,7 @@ impl<'a> Tarjan<'a> {
                 self.search(state);
             }
         }
-        self.members.order_by_pair(|members| (members.len() as u64, u64::from(members[0])));
+        self.members.sort_by_cached_key(|members| (members.len() as u64, u64::from(members[0])));
         let mut component_of = vec![0; if self.members.is_empty() { 0 } else { self.discovered.len() }];
         for (number, members) in self.members.iter().enumerate() {
             for state in members {

@@ -1,6 +1,6 @@
 //! Collects the anomalies found during inference, and formats transactions and keys for them.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::history::event::Outcome;
 use crate::history::transactions::notation::operation_text;
@@ -12,9 +12,9 @@ use crate::verdict::anomaly::Anomaly;
 /// The anomalies other than cycles, with the first occurrence and the count of each kind.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
-    pub(crate) by_anomaly: SortedMap<Anomaly, Finding>,
+    pub(crate) by_anomaly: BTreeMap<Anomaly, Finding>,
     /// The transactions of each first occurrence.
-    transactions: SortedMap<Anomaly, Vec<TransactionId>>,
+    transactions: BTreeMap<Anomaly, Vec<TransactionId>>,
 }
 
 impl Findings {
@@ -34,7 +34,7 @@ impl Findings {
     }
 
     /// Returns the findings. Each explanation starts with the contents of its transactions.
-    pub(crate) fn into_findings(self, history: &TransactionHistory) -> SortedMap<Anomaly, Finding> {
+    pub(crate) fn into_findings(self, history: &TransactionHistory) -> BTreeMap<Anomaly, Finding> {
         let Findings { mut by_anomaly, transactions } = self;
         for (anomaly, ids) in transactions {
             let finding = by_anomaly.get_mut(&anomaly).expect("every recorded anomaly has a finding");

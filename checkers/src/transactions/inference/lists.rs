@@ -11,7 +11,7 @@
 //! second wrote a later version of a key, *wr* if the second read a write of the first, and *rw* if
 //! the first read a version that the second overwrote.
 
-use hearsay_support::{OrderBy, SortedSet};
+use std::collections::BTreeSet;
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::observations::{ListRead, Observed, Writer, source, value_of};
@@ -42,9 +42,9 @@ pub(crate) struct Lists {
     /// A key that has more than `UNSEEN_MAX` unobserved writers, so that some edges are missing.
     pub(crate) truncated_key: Option<Key>,
     /// The keys whose longest read contains an element twice. The first occurrence counts.
-    pub(crate) repeated: SortedSet<u32>,
+    pub(crate) repeated: BTreeSet<u32>,
     /// The keys whose reads contradict each other.
-    pub(crate) disputed: SortedSet<u32>,
+    pub(crate) disputed: BTreeSet<u32>,
 }
 
 impl Lists {
@@ -66,7 +66,6 @@ pub(crate) fn order(history: &TransactionHistory, observed: &mut Observed, findi
 
     // The sort is stable, so the reads of each key stay in history order.
     let mut reads: Vec<ListRead> = observed.list_reads.clone();
-    #[expect(clippy::disallowed_methods, reason = "a history can have millions of reads")]
     reads.sort_by_key(|read| read.key);
     // For each write, the number of the last `check_elements` call that encountered its element.
     let mut seen_in = vec![0_u32; observed.writers.by_number.len()];
@@ -221,7 +220,7 @@ let element = history.value_text(*element);
 pub(crate) fn runs(history: &TransactionHistory, observed: &Observed, lists: &Lists, key: u32) -> (Vec<u32>, Vec<u32>) {
     let elements = history.list(lists.longest[key as usize]);
     let is_repeated = !lists.repeated.is_empty() && lists.repeated.contains(&key);
-    let mut visited = SortedSet::new();
+    let mut visited = BTreeSet::new();
     let mut order: Vec<u32> = Vec::new();
     let mut seen = Vec::with_capacity(elements.len() + 1);
     seen.push(0);
@@ -281,7 +280,7 @@ pub(crate) fn link(history: &TransactionHistory, observed: &Observed, lists: &mu
             // Prefer the writers that completed first: a read that misses any completed writer also
             // misses the earliest one.
             let completed = |id: &u32| history.transaction(TransactionId(*id)).completed.unwrap_or(u64::MAX);
-            unseen.order_by_pair(|id| (completed(id), u64::from(*id)));
+            unseen.sort_by_cached_key(|id| (completed(id), u64::from(*id)));
         }
 
         if let Some(from) = order.last() {

@@ -13,7 +13,7 @@
 //! Invariants: reads and writes are stored in transaction order, and all readers committed. A
 //! writer that was read from either participates or aborted, and the latter is an anomaly.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::write_index::{ValueRanges, WriteIndex};
@@ -537,7 +537,7 @@ fn read_list(
     let is_forbidden_miss = is_missed && !scratch.may_miss_own;
     if is_forbidden_miss {
         // Own appends in the wrong order say nothing about other transactions. A repeated one stays.
-        let mut own: SortedSet<i64> = history.operations(id)[..at]
+        let mut own: BTreeSet<i64> = history.operations(id)[..at]
             .iter()
             .filter_map(|operation| match *operation {
                 MicroOp::Append(appended_key, value) if appended_key == key => Some(value.0),

@@ -22,7 +22,7 @@
 //! Once a violation is proven, [`crate::transactions::isolation::shortest_cycle`] looks for a
 //! shorter cycle to report. If the budget runs out, the cycle at hand is reported.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::duplicate_writes;
 use super::explanation::Reasons;
@@ -56,7 +56,7 @@ pub(crate) struct LevelChecker<'a> {
     /// The known version orders and their edges.
     pub(crate) lists: Lists,
     /// The anomalies that are not cycles.
-    pub(crate) findings: SortedMap<Anomaly, Finding>,
+    pub(crate) findings: BTreeMap<Anomaly, Finding>,
     /// The wr edges of the registers.
     reads_from: Vec<Edge>,
     /// Whether some written register has no known version order.
@@ -110,7 +110,7 @@ impl<'a> LevelChecker<'a> {
                 history,
                 observed,
                 lists: Lists::default(),
-                findings: SortedMap::new(),
+                findings: BTreeMap::new(),
                 reads_from: Vec::new(),
                 has_registers: false,
             };
@@ -448,7 +448,7 @@ impl<'a> LevelChecker<'a> {
         for (key, unseen) in (0_u32..).zip(&self.lists.unseen) {
             let mut unseen = unseen.clone();
             let transaction = |id: &u32| self.history.transaction(TransactionId(*id));
-            unseen.order_by_pair(|id| (transaction(id).completed.unwrap_or(u64::MAX), u64::from(*id)));
+            unseen.sort_by_cached_key(|id| (transaction(id).completed.unwrap_or(u64::MAX), u64::from(*id)));
             edges.extend(unseen.windows(2).map(|pair| Edge { from: pair[0], to: pair[1], kind: WW, origin: key }));
         }
         let transactions = self.history.transactions().len() as u32;
@@ -604,7 +604,7 @@ impl<'a> LevelChecker<'a> {
     }
 
     /// Searches for each kind of cyclic anomaly separately, and adds those found to `findings`.
-    pub(crate) fn named_cycles(&self, findings: &mut SortedMap<Anomaly, Finding>, options: &CheckOptions) {
+    pub(crate) fn named_cycles(&self, findings: &mut BTreeMap<Anomaly, Finding>, options: &CheckOptions) {
         if self.observed.ambiguous.is_some() {
             return;
         }

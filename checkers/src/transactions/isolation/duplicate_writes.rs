@@ -10,7 +10,7 @@
 //! each session (the transactions of one client). Groups of transactions that share no key are
 //! searched separately. If the scope is sessions, the groups must also share no session.
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::history::event::Outcome;
 use crate::history::transactions::notation::operation_text;
@@ -104,7 +104,7 @@ pub(crate) fn check_level(
 
 /// Finds a read of a value that no transaction wrote, or that only aborted transactions wrote.
 fn find_read_without_writer(history: &TransactionHistory, is_forbidden: impl Fn(Anomaly) -> bool) -> Option<Finding> {
-    let mut may_be_committed: SortedMap<(u32, i64), bool> = SortedMap::new();
+    let mut may_be_committed: BTreeMap<(u32, i64), bool> = BTreeMap::new();
     for (id, transaction) in history.iter() {
         for operation in history.operations(id) {
             if let MicroOp::Write(key, value) | MicroOp::Append(key, value) = operation {
@@ -208,7 +208,7 @@ fn search(history: &TransactionHistory, scope: Scope, steps: u64, budget: &Budge
             Searched::OutOfBudget => is_complete = false,
         }
     }
-    all.order_by_key(|(instant, _)| *instant);
+    all.sort_by_key(|(instant, _)| *instant);
     if is_complete { Searched::Order(all.into_iter().map(|(_, id)| id).collect()) } else { Searched::OutOfBudget }
 }
 
@@ -246,7 +246,7 @@ fn groups(history: &TransactionHistory, scope: Scope) -> Vec<Vec<u32>> {
         }
         members.push((first, id.0));
     }
-    let mut groups: SortedMap<usize, Vec<u32>> = SortedMap::new();
+    let mut groups: BTreeMap<usize, Vec<u32>> = BTreeMap::new();
     for (key, id) in members {
         groups.entry(root(&mut parents, key)).or_default().push(id);
     }
@@ -328,24 +328,24 @@ struct Search<'h> {
     history: &'h TransactionHistory,
     scope: Scope,
     /// The transactions that have not been executed, in order of invocation.
-    waiting: SortedSet<u32>,
+    waiting: BTreeSet<u32>,
     /// The waiting transactions that committed, in order of completion.
-    required: SortedSet<(u64, u32)>,
+    required: BTreeSet<(u64, u32)>,
     /// For each transaction, the previous committed transaction of its session.
-    previous: SortedMap<u32, u32>,
+    previous: BTreeMap<u32, u32>,
     /// The indeterminate transactions that have been executed.
-    used: SortedSet<u32>,
+    used: BTreeSet<u32>,
     /// For each state hash, the values of `used` with which the state was reached. Reaching the
     /// state again with a superset cannot help, because fewer indeterminate transactions then
     /// remain available.
-    visited: SortedMap<u128, Vec<Vec<u32>>>,
+    visited: BTreeMap<u128, Vec<Vec<u32>>>,
 }
 
 impl<'h> Search<'h> {
     fn new(history: &'h TransactionHistory, scope: Scope, members: &[u32]) -> Search<'h> {
         let (waiting, required, previous, used, visited) = Default::default();
         let mut search = Search { history, scope, waiting, required, previous, used, visited };
-        let mut last: SortedMap<u32, u32> = SortedMap::new();
+        let mut last: BTreeMap<u32, u32> = BTreeMap::new();
         for &id in members {
             let Transaction { session, outcome, .. } = *history.transaction(TransactionId(id));
             search.waiting.insert(id);
@@ -369,7 +369,7 @@ impl<'h> Search<'h> {
 
     /// Moves a transaction between the waiting and the executed transactions, in either direction.
     fn toggle(&mut self, id: u32, state: &mut State) {
-        fn flip<T: Ord>(set: &mut SortedSet<T>, item: T) {
+        fn flip<T: Ord>(set: &mut BTreeSet<T>, item: T) {
             if !set.remove(&item) {
                 set.insert(item);
             }
@@ -407,7 +407,7 @@ impl<'h> Search<'h> {
                 return vec![id];
             }
         }
-        candidates.order_by_key(|id| std::cmp::Reverse((self.end(*id), *id)));
+        candidates.sort_by_key(|id| std::cmp::Reverse((self.end(*id), *id)));
         candidates
     }
 

@@ -10,7 +10,7 @@
 //! Invariant: `holds` applies to all reads except the exempt ones, and the verdict reports their
 //! number.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::check::LevelChecker;
 use crate::history::event::Outcome;
@@ -34,7 +34,7 @@ const SINGLE_ROUNDS_MAX: usize = 50;
 pub(crate) struct ExemptedVerdict {
     pub(crate) verdict: LevelVerdict,
     /// The number of occurrences of each allowed anomaly that the level would otherwise forbid.
-    pub(crate) seen: SortedMap<Anomaly, u64>,
+    pub(crate) seen: BTreeMap<Anomaly, u64>,
 }
 
 /// Checks a level, and repeats the check without the responsible reads whenever it finds an allowed
@@ -67,7 +67,7 @@ fn check_without_allowed_reads(
     let allowed = &options.transactions.allow;
     let non_cycles = level_checker.findings.values().filter(|finding| level.forbids(finding.anomaly));
     let non_cycles = non_cycles.filter(|finding| allowed.covers(finding.anomaly));
-    let mut seen: SortedMap<Anomaly, u64> = non_cycles.map(|finding| (finding.anomaly, finding.count)).collect();
+    let mut seen: BTreeMap<Anomaly, u64> = non_cycles.map(|finding| (finding.anomaly, finding.count)).collect();
 
     let is_allowed = |verdict: &LevelVerdict| {
         let anomaly = verdict.broken_by.as_ref().map(|finding| finding.anomaly);

@@ -9,7 +9,7 @@
 //! could see the `earlier` writer but read from the `later` one. Its *visibility path* is the chain
 //! of edges that shows why the reader could see the earlier writer.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::history::transactions::notation::list_text;
 use crate::history::transactions::{Key, MicroOp, TransactionHistory, TransactionId, Value};
@@ -31,7 +31,7 @@ pub(crate) struct Reasons<'a> {
     /// The inferred orders. The `origin` of an inferred edge is an index into this list.
     pub(crate) inferred: &'a [Inferred],
     /// The visibility path of each inferred order, keyed by its earlier writer and its reader.
-    pub(crate) paths: SortedMap<(u32, u32), Vec<Step>>,
+    pub(crate) paths: BTreeMap<(u32, u32), Vec<Step>>,
 }
 
 /// The maximum length of a visibility path that is explained.

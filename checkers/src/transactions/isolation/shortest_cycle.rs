@@ -18,8 +18,6 @@
 //! cycles, a weaker scope is preferred. If the budget runs out, the result may be a longer cycle or
 //! none.
 
-use hearsay_support::OrderBy;
-
 use crate::history::event::Outcome;
 use crate::history::transactions::TransactionHistory;
 use crate::transactions::budget::StepBudget;
@@ -59,7 +57,7 @@ impl<'a> Proof<'a> {
     ) -> Proof<'a> {
         let mut chains = Chains { nodes: history.transactions().len() as u32, edges: Vec::new() };
         let mut reads = observed.list_reads.clone();
-        reads.order_by_number(|read| read.key.into());
+        reads.sort_by_cached_key(|read| read.key);
         let mut reads = reads.iter().peekable();
         let mut first_nodes = Vec::with_capacity(history.key_count());
         for key in 0..history.key_count() as u32 {
@@ -107,7 +105,7 @@ impl<'a> Proof<'a> {
         if scope == Scope::RealTime {
             let ended = history.iter().filter(|(_, t)| t.outcome == Outcome::Ok && t.completed.is_some());
             by_completion = ended.map(|(id, _)| id.0).collect();
-            by_completion.order_by_number(|id| history.transactions()[*id as usize].completed.unwrap_or_default());
+            by_completion.sort_by_cached_key(|id| history.transactions()[*id as usize].completed.unwrap_or_default());
             completion_ranks = vec![u32::MAX; history.transactions().len()];
             for (rank, id) in (0..).zip(&by_completion) {
                 completion_ranks[*id as usize] = rank;

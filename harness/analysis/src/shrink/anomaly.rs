@@ -7,7 +7,6 @@ use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::report::ProblemKind;
-use hearsay_support::OrderBy;
 use hearsay_workloads::{COMMAND, Expectation, RESTARTS};
 use serde::Serialize;
 
@@ -136,7 +135,7 @@ pub fn anomalies_of(report: &RunReport, facts: &Facts) -> Vec<Found> {
     let mut violated: Vec<_> =
         report.verdicts.iter().filter(|judged| judged.verdict.judgement == Judgement::Violated).collect();
     let is_located = |model: &str| report.onset_of(model).is_some_and(|onset| onset.node.is_some());
-    violated.order_by_key(|judged| (!is_located(&judged.verdict.checker), judged.verdict.liveness));
+    violated.sort_by_key(|judged| (!is_located(&judged.verdict.checker), judged.verdict.liveness));
     let violations = violated.into_iter().flat_map(|judged| {
         let verdict = &judged.verdict;
         verdict.kinds.iter().map(|found| Found {

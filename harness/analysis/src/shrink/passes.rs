@@ -4,11 +4,10 @@
 //! A candidate is a smaller plan to try. A variation is a candidate with another seed and slightly
 //! shifted times. A gap is the idle time between two consecutive events of a plan.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
 use hearsay_plan::{Plan, PlannedFault, PlannedOperation};
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Expectation;
 
 use super::Anomaly;
@@ -127,7 +126,7 @@ impl Search<'_> {
     fn drop_operations(&mut self) {
         sweep(self.best().operations.len(), |chunks| {
             self.accept_first(chunks.len(), &|best, number| {
-                let removed: SortedSet<usize> = indices_by_time(best)[chunks[number].clone()].iter().copied().collect();
+                let removed: BTreeSet<usize> = indices_by_time(best)[chunks[number].clone()].iter().copied().collect();
                 let mut plan = best.clone();
                 let mut position = 0;
                 plan.operations.retain(|_| {
@@ -227,7 +226,7 @@ fn with_smaller_preload(plan: &Plan, divisor: u32) -> Plan {
 /// Returns the indices of the plan's operations, sorted by time.
 fn indices_by_time(plan: &Plan) -> Vec<usize> {
     let mut positions: Vec<usize> = (0..plan.operations.len()).collect();
-    positions.order_by_key(|position| plan.operations[*position].at_ms);
+    positions.sort_by_key(|position| plan.operations[*position].at_ms);
     positions
 }
 
@@ -257,7 +256,7 @@ fn remove_node(plan: &Plan, node: NodeId, moved: bool) -> Plan {
 /// Returns the plan with its clients numbered from zero and its workload counts updated.
 fn renumbered_clients(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
-    let mut numbers: SortedMap<u32, u32> = SortedMap::new();
+    let mut numbers: BTreeMap<u32, u32> = BTreeMap::new();
     for operation in &mut plan.operations {
         let next = u32::try_from(numbers.len()).expect("the number of clients fits in a u32");
         operation.client = *numbers.entry(operation.client).or_insert(next);

@@ -2,13 +2,13 @@
 //! search accepts the first in order that reproduces the anomaly (the failure being investigated).
 //! A witness records where in a run the anomaly occurred.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use hearsay_machine::Workers;
 use hearsay_plan::Plan;
-use hearsay_support::SortedSet;
 use nix::time::{ClockId, clock_gettime};
 
 use super::race::RaceResult;
@@ -51,7 +51,7 @@ pub struct Search<'a> {
     best: Plan,
     witness: Witness,
     /// Hashes of plans that do not show the anomaly.
-    rejected_hashes: Mutex<SortedSet<[u8; 32]>>,
+    rejected_hashes: Mutex<BTreeSet<[u8; 32]>>,
     tried: AtomicU64,
     /// The number of plans accepted.
     kept: u64,
@@ -275,7 +275,7 @@ impl<'a> Search<'a> {
         self.rejected().insert(hash_of(candidate));
     }
 
-    fn rejected(&self) -> MutexGuard<'_, SortedSet<[u8; 32]>> {
+    fn rejected(&self) -> MutexGuard<'_, BTreeSet<[u8; 32]>> {
         self.rejected_hashes.lock().expect("the lock is not poisoned")
     }
 }

@@ -1,7 +1,8 @@
 //! The size of a plan, as shown in the summary table after shrinking.
 
+use std::collections::BTreeSet;
+
 use hearsay_plan::Plan;
-use hearsay_support::SortedSet;
 use serde::Serialize;
 
 /// The counts that describe the size of a plan.
@@ -24,8 +25,8 @@ pub struct PlanSize {
 impl PlanSize {
     /// Measures a plan.
     pub fn from_plan(plan: &Plan) -> PlanSize {
-        let clients: SortedSet<u32> = plan.operations.iter().map(|operation| operation.client).collect();
-        let keys: SortedSet<&str> = plan.actions().flat_map(|action| plan.workload.keys(action)).collect();
+        let clients: BTreeSet<u32> = plan.operations.iter().map(|operation| operation.client).collect();
+        let keys: BTreeSet<&str> = plan.actions().flat_map(|action| plan.workload.keys(action)).collect();
         PlanSize {
             faults: plan.faults.len(),
             operations: plan.actions().count(),

@@ -1,14 +1,15 @@
 //! Changes the times in a plan without changing the order of its events.
 
+use std::collections::BTreeSet;
+
 use hearsay_plan::{Fault, Plan};
-use hearsay_support::SortedSet;
 
 /// Returns every time that occurs in the plan, including zero, in ascending order.
 pub(super) fn instants(plan: &Plan) -> Vec<u64> {
     let operations = plan.operations.iter().map(|operation| operation.at_ms);
     let faults =
         plan.faults.iter().flat_map(|fault| [fault.at_ms, fault.until_ms()].into_iter().chain(fault.backup_ms()));
-    let all: SortedSet<u64> = operations.chain(faults).chain([0]).collect();
+    let all: BTreeSet<u64> = operations.chain(faults).chain([0]).collect();
     all.into_iter().collect()
 }
 

@@ -9,7 +9,6 @@ use hearsay_engine::load::Load;
 use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::{Records, Request, RunRecord, RunReport, judge, needs_more_than_case, options_of};
 use hearsay_plan::{Plan, PlannedOperation};
-use hearsay_support::{OrderBy, SortedMap};
 use hearsay_workloads::{Action, Expectation};
 
 use super::Anomaly;
@@ -142,7 +141,7 @@ fn witness_from_verdict(plan: &Plan, case: &Case, verdict: &Verdict) -> Witness 
         let last_writes_focus = |key: &String| {
             let writes = executed.iter().filter(|(_, done)| done.key == *key && !done.f.is_read());
             let mut writes: Vec<_> = writes.collect();
-            writes.order_by_key(|(_, operation)| operation.invoked);
+            writes.sort_by_key(|(_, operation)| operation.invoked);
             let from = writes.len().saturating_sub(LAST_WRITES);
             focus_of(writes.into_iter().skip(from))
         };
@@ -187,7 +186,7 @@ fn focus_of<'a>(operations: impl Iterator<Item = (&'a usize, &'a &'a Operation)>
 /// skipped and are not in the history.
 fn executed<'a>(plan: &Plan, case: &'a Case) -> BTreeMap<usize, &'a Operation> {
     let load = Load::from_plan(plan);
-    let mut by_client: SortedMap<Option<u32>, VecDeque<&Operation>> = SortedMap::new();
+    let mut by_client: BTreeMap<Option<u32>, VecDeque<&Operation>> = BTreeMap::new();
     for operation in &case.history.operations {
         by_client.entry(load.client_of(operation.process)).or_default().push_back(operation);
     }
@@ -233,7 +232,7 @@ fn matches_planned(plan: &Plan, planned: &PlannedOperation, operation: &Operatio
 /// Returns the keys whose replicas are missing or unequal in the final state.
 fn differing_keys(case: &Case) -> BTreeSet<String> {
     let Some(state) = &case.final_state else { return BTreeSet::new() };
-    let mut by_key: SortedMap<&str, Vec<&FinalEntry>> = SortedMap::new();
+    let mut by_key: BTreeMap<&str, Vec<&FinalEntry>> = BTreeMap::new();
     for entry in &state.entries {
         by_key.entry(&entry.key).or_default().push(entry);
     }

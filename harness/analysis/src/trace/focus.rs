@@ -6,7 +6,6 @@ use hearsay_checkers::{Case, Function, History, Judgement, OpIndex, Operation};
 use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::JudgedVerdict;
-use hearsay_support::SortedSet;
 use hearsay_workloads::Expectation;
 
 use super::labels::seconds;
@@ -137,7 +136,7 @@ pub fn find_focus(
                 verdict.verdict.operations.iter().filter_map(|index| find(index.0)).take(OPERATIONS_MAX).collect();
 
             if named.is_empty() {
-                let tokens: SortedSet<&str> =
+                let tokens: BTreeSet<&str> =
                     explanation_text.split(|c: char| !(c.is_ascii_alphanumeric() || "-_/.".contains(c))).collect();
                 named.extend(operations.iter().filter(|operation| tokens.contains(operation.key.as_str())));
                 let key = named.first().map(|operation| operation.key.clone());
@@ -147,7 +146,7 @@ pub fn find_focus(
                 return Err(FocusError::NothingNamed(explanation_text));
             }
 
-            let keys: SortedSet<&str> = named.iter().map(|operation| operation.key.as_str()).collect();
+            let keys: BTreeSet<&str> = named.iter().map(|operation| operation.key.as_str()).collect();
             let last = named.iter().map(|&operation| ended(operation)).max().unwrap_or_default();
             let is_related =
                 |operation: &&Operation| keys.contains(operation.key.as_str()) && operation.invoked <= last;

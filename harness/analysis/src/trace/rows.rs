@@ -12,12 +12,13 @@
 //! Events outside an operation are shown if they help to explain it: repairs of the same key,
 //! faults, and the starts, exits, connections and failure detection of the nodes involved.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use hearsay_checkers::{Event as HistoryEvent, EventType, Function, History, OpIndex};
 use hearsay_core::message::OperationId;
 use hearsay_core::{Key, Link, NodeId, Version};
 use hearsay_engine::report::FaultReport;
 use hearsay_sim::{DropReason, MessageRef, Note, Say, Trace, What};
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
 
 use super::chart::{Chart, Life, Row, Shape, Tone};
 use super::context_rows::{add_faults, add_gaps, fault_name, propagate_states};
@@ -56,29 +57,29 @@ struct Message {
 #[derive(Debug, Default)]
 struct Index {
     /// Operation, slot and coordinator of a call.
-    calls: SortedMap<u64, (u64, u32, NodeId)>,
+    calls: BTreeMap<u64, (u64, u32, NodeId)>,
     /// The time at which each call's request reached the node.
-    request_arrivals: SortedMap<u64, u64>,
+    request_arrivals: BTreeMap<u64, u64>,
     /// The time at which each call's response reached the client.
-    response_arrivals: SortedMap<u64, u64>,
-    dropped: SortedMap<MessageRef, DropReason>,
-    messages: SortedMap<u64, Message>,
+    response_arrivals: BTreeMap<u64, u64>,
+    dropped: BTreeMap<MessageRef, DropReason>,
+    messages: BTreeMap<u64, Message>,
     /// The owner of each step.
-    steps: SortedMap<u64, Owner>,
+    steps: BTreeMap<u64, Owner>,
     /// The completion events, by operation.
-    completions: SortedMap<u64, HistoryEvent>,
-    invocations: SortedMap<u64, HistoryEvent>,
+    completions: BTreeMap<u64, HistoryEvent>,
+    invocations: BTreeMap<u64, HistoryEvent>,
     /// The description of each call's response.
-    replies: SortedMap<u64, String>,
+    replies: BTreeMap<u64, String>,
 }
 
 impl Index {
     /// Builds the tables in one pass over the notes.
     fn of(notes: &[Note]) -> Index {
         let mut index = Index::default();
-        let mut open: SortedMap<u64, u64> = SortedMap::new();
-        let mut requests: SortedMap<(NodeId, u64), (u64, u64)> = SortedMap::new();
-        let mut work: SortedMap<(NodeId, OperationId), u64> = SortedMap::new();
+        let mut open: BTreeMap<u64, u64> = BTreeMap::new();
+        let mut requests: BTreeMap<(NodeId, u64), (u64, u64)> = BTreeMap::new();
+        let mut work: BTreeMap<(NodeId, OperationId), u64> = BTreeMap::new();
 
         for Note { time, what } in notes {
             match what {
@@ -200,7 +201,7 @@ pub fn tell(trace: &Trace, focus: &Focus, history: &History, faults: &[FaultRepo
     let mut rows = builder.rows;
     add_faults(&mut rows, faults, focus, &builder.lives);
     // The sort is stable, so simultaneous events keep their order.
-    rows.order_by_key(|row| row.time);
+    rows.sort_by_key(|row| row.time);
     propagate_states(&mut rows, builder.columns.len());
     add_gaps(&mut rows, focus, history);
     let mut title = focus.why.clone();
@@ -227,9 +228,9 @@ struct RowBuilder<'a> {
     start: u64,
     columns: Vec<String>,
     /// The column of each client slot.
-    clients: SortedMap<u32, usize>,
-    nodes: SortedMap<NodeId, usize>,
-    stored_versions: SortedMap<(NodeId, Key), StoredVersions>,
+    clients: BTreeMap<u32, usize>,
+    nodes: BTreeMap<NodeId, usize>,
+    stored_versions: BTreeMap<(NodeId, Key), StoredVersions>,
     rows: Vec<Row>,
     /// The current state of each column's process.
     lives: Vec<Life>,
@@ -239,8 +240,8 @@ impl<'a> RowBuilder<'a> {
     /// Creates a builder with a column for each client and node that the focus involves.
     fn new(trace: &Trace, focus: &'a Focus, index: &'a Index) -> RowBuilder<'a> {
         let start = trace.start();
-        let mut clients = SortedSet::new();
-        let mut nodes = SortedSet::new();
+        let mut clients = BTreeSet::new();
+        let mut nodes = BTreeSet::new();
         for (operation, slot, node) in index.calls.values() {
             if focus.operations.contains(&OpIndex(*operation)) {
                 clients.insert(*slot);
@@ -278,7 +279,7 @@ impl<'a> RowBuilder<'a> {
             columns,
             clients,
             nodes,
-            stored_versions: SortedMap::new(),
+            stored_versions: BTreeMap::new(),
             rows: Vec::new(),
             lives,
         }

@@ -1,6 +1,7 @@
 //! Polls the nodes for their local state while the workload runs, and afterward until they agree.
 
 use std::cell::{Cell, Ref, RefCell};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::{pending, poll_fn};
 use std::ops::Range;
@@ -19,7 +20,7 @@ use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
 use hearsay_faults::{Endpoint, HarnessResult, Primitives};
 use hearsay_plan::Plan;
-use hearsay_support::{NS_PER_MS, SortedMap};
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::WorkloadSpec;
 
 use super::probe::convergence::watch_time;
@@ -59,7 +60,7 @@ pub(crate) struct Observer<'a> {
     /// The keys that every poll includes, because the run waits for their replicas to agree.
     preferred: RefCell<Keys>,
     /// The start of the latest poll that each node has answered during the workload.
-    answered: RefCell<SortedMap<Node, u64>>,
+    answered: RefCell<BTreeMap<Node, u64>>,
 }
 
 type Keys = Vec<Rc<str>>;

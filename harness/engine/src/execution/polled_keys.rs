@@ -2,11 +2,12 @@
 //! reads the keys that are in use and only a few of the others.
 
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use hearsay_core::NodeId;
 use hearsay_plan::{Plan, PlannedOperation, Preload};
-use hearsay_support::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::Action;
 
 /// The number of keys that each poll reads in rotation.
@@ -25,7 +26,7 @@ pub(crate) struct PolledKeys {
     /// The first change of each key.
     first_changes: Vec<(u64, Rc<str>)>,
     /// The time of the last operation on each key that changes.
-    last_uses: SortedMap<Rc<str>, u64>,
+    last_uses: BTreeMap<Rc<str>, u64>,
 }
 
 fn until(changes: &[(u64, Rc<str>)], time: u64) -> &[(u64, Rc<str>)] {
@@ -73,7 +74,7 @@ impl PolledKeys {
     pub(crate) fn all(&self, now: u64) -> Vec<Rc<str>> {
         let mut keys =
             Vec::from_iter(until(&self.first_changes, now).iter().map(|(_, key)| (self.last_uses.get(key), key)));
-        keys.order_by_key(|(last_use, _)| Reverse(*last_use));
+        keys.sort_by_key(|(last_use, _)| Reverse(*last_use));
         keys.into_iter().map(|(_, key)| key.clone()).collect()
     }
 
@@ -81,7 +82,7 @@ impl PolledKeys {
     /// keys during a fault, these are the most likely to need a repair.
     pub(crate) fn newest_cold(&self, now: u64, count: usize) -> Vec<Rc<str>> {
         let is_cold = |key: &&Rc<str>| self.last_uses.get(*key).is_some_and(|last_use| last_use + COLD_AFTER <= now);
-        let mut keys = SortedSet::new();
+        let mut keys = BTreeSet::new();
         for key in until(&self.changes, now).iter().rev().map(|(_, key)| key).filter(is_cold) {
             if keys.insert(key.clone()) && keys.len() == count {
                 break;
@@ -96,7 +97,7 @@ impl PolledKeys {
         let all = until(&self.first_changes, now);
         let rotating = all[*cursor..].iter().chain(all).take(ROTATING_KEYS);
         let in_use = until(&self.changes, now).iter().rev().take_while(|(at, _)| at + IN_USE >= previous);
-        let keys: SortedSet<Rc<str>> = rotating.chain(in_use).map(|(_, key)| key.clone()).collect();
+        let keys: BTreeSet<Rc<str>> = rotating.chain(in_use).map(|(_, key)| key.clone()).collect();
 
         *cursor = (*cursor + ROTATING_KEYS) % all.len().max(1);
         (keys.len() < all.len()).then(|| keys.into_iter().collect())

@@ -1,10 +1,11 @@
 //! Lists the keys that violate a model. A verdict explains only its clearest violation.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use hearsay_checkers::gossip::{CONVERGENCE, Changes, replicas};
 use hearsay_checkers::record::{Datum, Recording};
 use hearsay_checkers::{Case, CheckOptions, FinalState, Function, Judgement, OpIndex, Timing, Verdict};
 use hearsay_plan::Plan;
-use hearsay_support::{SortedMap, SortedSet};
 use serde::Serialize;
 
 use super::models::polls::polled_state;
@@ -89,7 +90,7 @@ pub(super) fn check_each_key(
 }
 
 /// Returns a case for each key. Scans belong to no key.
-fn split(case: &Case) -> SortedMap<String, Case> {
+fn split(case: &Case) -> BTreeMap<String, Case> {
     let mut empty = Case { phases: case.phases.clone(), faults: case.faults.clone(), ..Case::default() };
     empty.history.has_collections = case.history.has_collections;
     let state = |it: &FinalState| FinalState { entries: vec![], unreachable: vec![], nodes: vec![], ..*it };
@@ -97,7 +98,7 @@ fn split(case: &Case) -> SortedMap<String, Case> {
     empty.final_state = case.final_state.as_ref().map(state);
     empty.recording = case.recording.as_ref().map(recording);
 
-    let mut parts: SortedMap<String, Case> = SortedMap::new();
+    let mut parts: BTreeMap<String, Case> = BTreeMap::new();
     let mut add =
         |key: &str, add: &dyn Fn(&mut Case)| add(parts.entry(key.to_owned()).or_insert_with(|| empty.clone()));
     for operation in case.history.operations.iter().filter(|operation| operation.f != Function::Scan) {
@@ -123,9 +124,9 @@ fn split(case: &Case) -> SortedMap<String, Case> {
 }
 
 fn keys_of_operations(case: &Case, indexes: &[OpIndex]) -> impl Iterator<Item = String> + use<> {
-    let indexes: SortedSet<OpIndex> = indexes.iter().copied().collect();
+    let indexes: BTreeSet<OpIndex> = indexes.iter().copied().collect();
     let registers = case.history.operations.iter().filter(|operation| indexes.contains(&operation.index));
-    let mut keys: SortedSet<String> = registers.map(|operation| operation.key.clone()).collect();
+    let mut keys: BTreeSet<String> = registers.map(|operation| operation.key.clone()).collect();
 
     let records = case.recording.iter().flat_map(|recording| &recording.records);
     for record in records.filter(|record| indexes.contains(&record.op_index())) {

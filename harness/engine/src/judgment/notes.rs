@@ -1,11 +1,12 @@
 //! Adds remarks to the verdicts and to the report. None of them changes a verdict.
 
+use std::collections::BTreeSet;
+
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::{Case, Judgement, Operation, Outcome, Semantics, Verdict, depends_on_sessions, export};
 use hearsay_plan::steps::STEPS;
 use hearsay_plan::subject::WriteOrder;
 use hearsay_plan::{Plan, Subject};
-use hearsay_support::SortedSet;
 use hearsay_workloads::{DataType, RECOVERY, RESTARTS, WorkloadSpec, single_append_steps};
 use serde_json::Value;
 
@@ -163,7 +164,7 @@ pub(super) fn name_serving_nodes(case: &Case, operations: &[Span<'_>], verdict: 
     if verdict.judgement != Judgement::Violated || verdict.operations.is_empty() {
         return;
     }
-    let mut involved: SortedSet<_> = verdict.operations.iter().copied().collect();
+    let mut involved: BTreeSet<_> = verdict.operations.iter().copied().collect();
     let changes = if verdict.checker == CONVERGENCE { last_changes(case, verdict) } else { Vec::new() };
     if let Some(first) = changes.first() {
         let listed = Vec::from_iter(changes.iter().map(|change| describe(change))).join("; ");

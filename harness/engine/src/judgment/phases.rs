@@ -1,11 +1,12 @@
 //! Divides a scenario into the phases of a campaign. Its steps run in a single phase.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
 use hearsay_plan::Plan;
 use hearsay_plan::steps::{Step, Task};
-use hearsay_support::{NS_PER_MS, SortedSet};
+use hearsay_support::NS_PER_MS;
 
 use crate::record::{RunRecord, Span, StepReport, is_write, load_end, phases_until, spans};
 use crate::schedule::final_reads::PHASE;
@@ -43,7 +44,7 @@ fn service_resumed(plan: &Plan, operations: &[Span<'_>], period: Range<u64>) -> 
     let limit = period.start + recovery_limit(plan, Duration::ZERO).as_nanos() as u64;
     // The other nodes may serve until they notice a loss that is never healed.
     let unnoticed = plan.lasting_fault.as_ref().map_or(0, |_| plan.workload.client_timeout_ms() * NS_PER_MS);
-    let mut has_served = SortedSet::new();
+    let mut has_served = BTreeSet::new();
     let mut resumed = period.start;
     for span in operations.iter().filter(|span| (period.start..limit.min(period.end)).contains(&span.time.start)) {
         // A rare kind of operation would keep the phase open long after the recovery.

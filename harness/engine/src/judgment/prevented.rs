@@ -5,11 +5,12 @@
 //! its client was waiting for an operation that did not succeed, or that a fault held up. The others were
 //! skipped because the system or the machine was too slow for the planned rate.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use hearsay_plan::Plan;
 use hearsay_plan::steps::Task;
-use hearsay_support::{NS_PER_MS, SortedMap};
+use hearsay_support::NS_PER_MS;
 
 use super::Run;
 use crate::record::{Span, StepReport, load_end, spans};
@@ -52,8 +53,8 @@ pub(crate) fn prevented_operations(run: &Run<'_>) -> Vec<Prevented> {
     }
 
     let load = Load::from_plan(&plan);
-    let mut started: SortedMap<u32, Vec<Span<'_>>> = SortedMap::new();
-    let mut next_starts = SortedMap::new();
+    let mut started: BTreeMap<u32, Vec<Span<'_>>> = BTreeMap::new();
+    let mut next_starts = BTreeMap::new();
     for mut span in spans(case).into_iter().rev().filter(|span| span.time.start < load_ended) {
         let Some((process, client)) = span.process.and_then(|it| Some((it, load.client_of(it)?))) else { continue };
         // An indeterminate operation on a register has no end, so it lasts until its session continues.

@@ -1,9 +1,9 @@
 //! Checks the history that the programs of the `command` workload wrote.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use hearsay_checkers::{Case, CheckOptions, EventType, FaultWindow, Reason, Verdict, judge};
-use hearsay_support::SortedMap;
 use hearsay_workloads::CommandSpec;
 
 use super::Run;
@@ -79,7 +79,7 @@ fn complete_until(spec: &CommandSpec, file: &ProgramHistory, is_only_file: bool)
     }
 
     // Each client may have had an operation in flight, unless an indeterminate operation retired it.
-    let last_records = SortedMap::from_iter(recording.client_records().map(|it| (it.process.to_string(), it)));
+    let last_records = BTreeMap::from_iter(recording.client_records().map(|it| (it.process.to_string(), it)));
     let active = last_records.into_values().filter(|record| matches!(record.kind, EventType::Ok | EventType::Fail));
     Some(active.filter_map(|record| record.time).min().unwrap_or(0))
 }

@@ -1,12 +1,12 @@
 //! Describes how a cluster served one kind of operation in the warm-up.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use hearsay_checkers::Outcome;
 use hearsay_checkers::record::Refusal;
 use hearsay_core::{Conflict, NodeId};
 use hearsay_plan::Plan;
-use hearsay_support::{SortedMap, SortedSet};
 use hearsay_workloads::{Setting, WorkloadSpec};
 
 /// The operations that a healthy system accepts, whatever it stores.
@@ -99,11 +99,11 @@ pub(crate) struct Tally {
 #[derive(Debug)]
 pub(crate) struct Baseline {
     nature: Nature,
-    nodes: SortedMap<NodeId, Tally>,
+    nodes: BTreeMap<NodeId, Tally>,
     pub(crate) total: Tally,
     /// The number of nodes that had a success.
     servers: usize,
-    served_keys: SortedSet<String>,
+    served_keys: BTreeSet<String>,
     /// Whether every refusal so far named a false condition, once there has been a refusal.
     states_conditions: Option<bool>,
     /// Whether the operation first succeeded after the warm-up.
@@ -114,10 +114,10 @@ impl Baseline {
     pub(super) fn new(vocabulary: Vocabulary, kind: &str) -> Baseline {
         Baseline {
             nature: vocabulary.nature(kind),
-            nodes: SortedMap::new(),
+            nodes: BTreeMap::new(),
             total: Tally::default(),
             servers: 0,
-            served_keys: SortedSet::new(),
+            served_keys: BTreeSet::new(),
             states_conditions: None,
             is_assumed: false,
         }
@@ -196,7 +196,7 @@ impl Baseline {
     }
 
     /// Returns whether fewer nodes serve than in the warm-up. If only some nodes served then, others may take over.
-    pub(crate) fn lacks_nodes(&self, failing: &SortedSet<NodeId>, serving: &SortedSet<NodeId>) -> bool {
+    pub(crate) fn lacks_nodes(&self, failing: &BTreeSet<NodeId>, serving: &BTreeSet<NodeId>) -> bool {
         let has_served = |node: &&NodeId| self.nodes.get(*node).is_some_and(|tally| tally.successes > 0);
         let lost = failing.iter().filter(has_served).count();
         let is_replaced = || serving.iter().filter(|node| !has_served(node)).take(lost).count() == lost;

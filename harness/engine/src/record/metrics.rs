@@ -8,7 +8,6 @@ use std::path::Path;
 
 use hearsay_core::{NodeId, OverlayReport, StatusReport};
 use hearsay_faults::ActionError;
-use hearsay_support::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use super::MARK_PREFIX;
@@ -73,7 +72,7 @@ pub(crate) fn counters_before(file: impl BufRead, end: u64) -> BTreeMap<String, 
         incarnation: u64,
         counters: BTreeMap<String, u64>,
     }
-    let mut last: SortedMap<(String, u64), BTreeMap<String, u64>> = SortedMap::new();
+    let mut last: BTreeMap<(String, u64), BTreeMap<String, u64>> = BTreeMap::new();
     for line in file.lines().map_while(Result::ok) {
         let Ok(Line { time, node, incarnation, counters }) = serde_json::from_str(&line) else { continue };
         last.extend((time < end).then_some(((node, incarnation), counters)));

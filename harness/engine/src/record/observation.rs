@@ -57,16 +57,16 @@ pub struct Faults {
 impl Faults {
     /// Converts the stored form to the input of the checkers.
     pub(crate) fn for_checkers(&self) -> gossip::Faults {
-        let mut faults = gossip::Faults::default();
-        faults.down = checked_nodes(&self.down);
-        faults.restarting = checked_nodes(&self.restarting);
-        faults.paused = checked_nodes(&self.paused);
-        faults.outside = checked_nodes(&self.outside);
-        faults.blocked = self.blocked.iter().map(|(from, to)| (Node(from.0), Node(to.0))).collect();
-        faults.lost = checked_nodes(&self.lost);
-        faults.half_connected = checked_nodes(&self.half_connected);
-        faults.other = self.other;
-        faults
+        gossip::Faults {
+            down: checked_nodes(&self.down),
+            restarting: checked_nodes(&self.restarting),
+            paused: checked_nodes(&self.paused),
+            outside: checked_nodes(&self.outside),
+            blocked: self.blocked.iter().map(|(from, to)| (Node(from.0), Node(to.0))).collect(),
+            lost: checked_nodes(&self.lost),
+            half_connected: checked_nodes(&self.half_connected),
+            other: self.other,
+        }
     }
 }
 

@@ -1,7 +1,8 @@
 //! The lines of `resources.jsonl`: the resource usage of the nodes' processes.
 
+use std::collections::BTreeMap;
+
 use hearsay_plan::Measure;
-use hearsay_support::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use super::SECOND;
@@ -47,9 +48,9 @@ pub fn load_resources(directory: &RunDirectory) -> Result<Vec<ResourceSample>, S
 }
 
 /// Returns the values of a resource for each node, in the unit of the measure.
-pub fn usage(samples: &[ResourceSample], resource: Measure) -> SortedMap<&str, Vec<UsagePoint>> {
-    let mut latest: SortedMap<&str, &ResourceSample> = SortedMap::new();
-    let mut nodes: SortedMap<&str, Vec<UsagePoint>> = SortedMap::new();
+pub fn usage(samples: &[ResourceSample], resource: Measure) -> BTreeMap<&str, Vec<UsagePoint>> {
+    let mut latest: BTreeMap<&str, &ResourceSample> = BTreeMap::new();
+    let mut nodes: BTreeMap<&str, Vec<UsagePoint>> = BTreeMap::new();
     for sample in samples {
         let previous = latest.insert(&sample.node, sample).filter(|previous| previous.pid == sample.pid);
         let per_second = |total: fn(&ResourceSample) -> Option<u64>| {

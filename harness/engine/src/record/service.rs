@@ -3,12 +3,12 @@
 //! Execution reports each result as it arrives, and waits while there is an outage. Judgment replays the history in the
 //! same way. An outage is only a suspicion, which one failure can raise. Times are in nanoseconds.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use hearsay_checkers::Outcome;
 use hearsay_core::NodeId;
 use hearsay_plan::Plan;
-use hearsay_support::{SortedMap, SortedSet};
 
 use super::baseline::Vocabulary;
 use super::{Attempt, Baseline, SECOND};
@@ -84,16 +84,16 @@ struct Latest {
 #[derive(Debug, Default)]
 struct Progress {
     /// The nodes whose latest operation succeeded, and the others.
-    serving: SortedSet<NodeId>,
-    failing: SortedSet<NodeId>,
+    serving: BTreeSet<NodeId>,
+    failing: BTreeSet<NodeId>,
     /// The latest operation at each node.
-    latest: SortedMap<NodeId, Latest>,
+    latest: BTreeMap<NodeId, Latest>,
     /// The failures of each key at all nodes together, and at single nodes.
-    keys: SortedMap<(Option<NodeId>, String), FailingKey>,
+    keys: BTreeMap<(Option<NodeId>, String), FailingKey>,
     /// The number of successes that must follow before the failures so far count as over.
     debt: f64,
     /// The nodes that have had a success.
-    servers: SortedSet<NodeId>,
+    servers: BTreeSet<NodeId>,
     refusals: Refusals,
     /// The start of the current outage.
     outage: Option<u64>,
@@ -177,8 +177,8 @@ pub(crate) struct Service {
     /// The end of the latest operation, and the *time of use* at that moment, which omits most of each long pause.
     latest_end: u64,
     time_of_use: u64,
-    baselines: SortedMap<String, Baseline>,
-    progress: SortedMap<String, Progress>,
+    baselines: BTreeMap<String, Baseline>,
+    progress: BTreeMap<String, Progress>,
 }
 
 impl Service {

@@ -1,9 +1,10 @@
 //! The record of the disk operations and log lines that occurred in a run, which is stored as
 //! `events.json`. `hearsay explore` learns its sites from this record.
 
+use std::collections::BTreeMap;
+
 use hearsay_core::NodeId;
 use hearsay_faults::Event;
-use hearsay_support::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use crate::store::{RunDirectory, StoreError, load_json, write_atomically};
@@ -30,8 +31,8 @@ pub struct Burst {
 /// The events of a run, grouped by their patterns.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sightings {
-    operations: SortedMap<Event, Vec<Burst>>,
-    lines: SortedMap<Event, Vec<Burst>>,
+    operations: BTreeMap<Event, Vec<Burst>>,
+    lines: BTreeMap<Event, Vec<Burst>>,
 }
 
 impl Sightings {

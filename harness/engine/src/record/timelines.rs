@@ -1,10 +1,9 @@
 //! Follows the polled state of each node over time: its replica of a key, or its view of the members.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
-use hearsay_support::{SortedMap, SortedSet};
 
 use super::Observation;
 
@@ -44,8 +43,8 @@ pub type Timeline = BTreeMap<NodeId, Vec<Period>>;
 /// Returns the timeline of each key. A view has no key, so its timeline has the key `None`.
 pub fn timelines<'a>(observations: &[Observation], keys: &[Option<&'a str>]) -> BTreeMap<Option<&'a str>, Timeline> {
     let mut all = BTreeMap::from_iter(keys.iter().map(|key| (*key, Timeline::new())));
-    let mut contents: SortedMap<(NodeId, Option<&str>), SortedSet<&Item>> = SortedMap::new();
-    let mut scopes = SortedMap::new();
+    let mut contents: BTreeMap<(NodeId, Option<&str>), BTreeSet<&Item>> = BTreeMap::new();
+    let mut scopes = BTreeMap::new();
     let mut outside = None;
     for observation in observations {
         match observation {

@@ -4,12 +4,11 @@
 //! nodes are scanned, and `convergence` finds a value that no client wrote. Their final reads therefore omit
 //! the keys that no client tried to change, unless a read failed and may have left a model without evidence.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hearsay_checkers::Function;
 use hearsay_core::{Key, NodeId};
 use hearsay_plan::{Plan, PlannedOperation, SMALL_CLUSTER_MAX, topology_at_end};
-use hearsay_support::SortedMap;
 use hearsay_workloads::Action;
 
 use super::{ClientSettings, Load, is_scanned, keys_of, reads_through_replicas, spread};
@@ -51,7 +50,7 @@ pub fn final_readers(plan: &Plan, needed: &BTreeSet<String>) -> Vec<FinalReader>
         return load.readers().map(|(node, slot)| FinalReader { node, slot, keys: planned.clone() }).collect();
     }
 
-    let mut by_node: SortedMap<NodeId, BTreeSet<String>> = SortedMap::new();
+    let mut by_node: BTreeMap<NodeId, BTreeSet<String>> = BTreeMap::new();
     let nodes: Vec<NodeId> = load.readers().map(|(node, _)| node).collect();
     let sample = spread(&Vec::from_iter(planned), SAMPLED_KEYS);
     for node in spread(&nodes, SMALL_CLUSTER_MAX) {

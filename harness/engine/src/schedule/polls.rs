@@ -104,15 +104,17 @@ pub(crate) fn setup(plan: &Plan) -> Setup {
     let replaced = ring_changes.filter_map(|change| change.joining_node().and(change.leaving_node()));
     let upgrade = plan.faults.iter().find(|planned| planned.fault.kind() == "upgrade");
 
-    let mut setup = Setup::default();
-    setup.all = checked_nodes(&all_nodes(plan));
-    setup.polled = checked_nodes(&polled_nodes(plan));
-    setup.outside = checked_nodes(NonMembers::from_plan(plan).nodes());
-    setup.replaced = checked_nodes(&replaced.collect());
-    setup.converge_within = plan.phases.converge_within_ms * NS_PER_MS;
-    setup.upgrade_at = upgrade.map_or(0, |upgrade| upgrade.at_ms * NS_PER_MS);
-    setup.has_faults = !plan.faults.is_empty();
-    setup.has_skew = !ActiveFaults::combined(faults()).skewed.is_empty();
+    let mut setup = Setup {
+        all: checked_nodes(&all_nodes(plan)),
+        polled: checked_nodes(&polled_nodes(plan)),
+        outside: checked_nodes(NonMembers::from_plan(plan).nodes()),
+        replaced: checked_nodes(&replaced.collect()),
+        converge_within: plan.phases.converge_within_ms * NS_PER_MS,
+        upgrade_at: upgrade.map_or(0, |upgrade| upgrade.at_ms * NS_PER_MS),
+        has_faults: !plan.faults.is_empty(),
+        has_skew: !ActiveFaults::combined(faults()).skewed.is_empty(),
+        ..Setup::default()
+    };
     if let WorkloadSpec::Membership(membership) = &plan.workload {
         setup.detect_within = membership.detect_within_ms.map(|limit| limit.min(u64::from(u32::MAX)) * NS_PER_MS);
         setup.notice_within = (setup.detect_within.is_none() && checks_agreement(plan)).then_some(DETECTION_TIME);

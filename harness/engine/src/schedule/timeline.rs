@@ -1,10 +1,10 @@
 //! Orders the injections and heals of a plan, and formats the targets of a fault.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hearsay_faults::{Endpoint, Fault, Pair, RingChange};
 use hearsay_plan::{Plan, PlannedFault, Zones};
-use hearsay_support::SortedMap;
 
 /// A step in the lifetime of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,7 +49,7 @@ pub fn targets_in_zones(fault: &Fault, zones: &Zones) -> String {
 
 /// Formats nodes as `n1 n2`, or by zone as `east (n1 n4) west (n2)`.
 pub(crate) fn format_ends(ends: impl Iterator<Item = Endpoint>, zones: &Zones) -> String {
-    let mut by_zone: SortedMap<Option<usize>, Vec<String>> = SortedMap::new();
+    let mut by_zone: BTreeMap<Option<usize>, Vec<String>> = BTreeMap::new();
     for end in ends {
         let zone = if let Endpoint::Node(node) = end { zones.index_of(node) } else { None };
         by_zone.entry(zone).or_default().push(end.to_string());
@@ -65,12 +65,12 @@ pub(crate) fn format_ends(ends: impl Iterator<Item = Endpoint>, zones: &Zones) -
 /// directions, and `>` groups that are affected in one direction.
 fn format_groups(pairs: &[Pair], zones: &Zones) -> String {
     // Group the sources that are cut off from the same destinations: `n1 n2 > n3 n4`.
-    let mut destinations: SortedMap<Endpoint, Vec<Endpoint>> = SortedMap::new();
+    let mut destinations: BTreeMap<Endpoint, Vec<Endpoint>> = BTreeMap::new();
     for &(from, to) in pairs {
         destinations.entry(from).or_default().push(to);
     }
 
-    let mut groups: SortedMap<Vec<Endpoint>, Vec<Endpoint>> = SortedMap::new();
+    let mut groups: BTreeMap<Vec<Endpoint>, Vec<Endpoint>> = BTreeMap::new();
     for (from, mut to) in destinations {
         to.sort();
         to.dedup();

@@ -12,7 +12,6 @@ use crate::gossip_sim::pictures::{Moment, Views, moment_of, places_of, strip};
 use hearsay_core::dissemination::MessageId;
 use hearsay_core::{NodeId, OverlayReport};
 use hearsay_engine::store::open_lines;
-use hearsay_support::SortedMap;
 use serde::Deserialize;
 
 /// The nodes' reports at one time.
@@ -54,7 +53,7 @@ pub fn stored(path: &Path) -> Result<Vec<Round>, SnapshotError> {
         SnapshotError(format!("could not read {}: {error}\nhelp: pass the directory of a stored run", file.display()))
     })?;
 
-    let mut rounds: SortedMap<u64, Round> = SortedMap::new();
+    let mut rounds: BTreeMap<u64, Round> = BTreeMap::new();
     let mut lines = (1u64..).zip(open.split(b'\n')).peekable();
     while let Some((number, line)) = lines.next() {
         let line = line
@@ -157,7 +156,7 @@ type Paths = BTreeMap<NodeId, (Option<NodeId>, u16)>;
 
 /// Returns the recent broadcast that reached the most nodes, and its paths.
 fn tree(round: &Round) -> Option<(MessageId, Paths)> {
-    let mut all: SortedMap<MessageId, Paths> = SortedMap::new();
+    let mut all: BTreeMap<MessageId, Paths> = BTreeMap::new();
     for report in round.reports.values() {
         for broadcast in &report.broadcasts {
             all.entry(broadcast.id).or_default().insert(report.node, (broadcast.from, broadcast.hops));

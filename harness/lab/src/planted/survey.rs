@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use comfy_table::{Table, presets};
 use hearsay_plan::campaign::CampaignError;
-use hearsay_support::{OrderBy, SortedMap, parallel};
+use hearsay_support::parallel;
 use serde::Serialize;
 
 use super::{FIRST_SEED, Found, is_as_expected};
@@ -73,7 +73,7 @@ pub fn run_cases(cases: &[Case], jobs: usize) -> Result<Summary, CampaignError> 
 
 /// Returns the hunts, and a control run for every campaign and seed that a hunt may use.
 fn tasks(cases: &[Case]) -> Vec<Task> {
-    let mut campaigns: SortedMap<&str, u64> = SortedMap::new();
+    let mut campaigns: BTreeMap<&str, u64> = BTreeMap::new();
     for case in cases {
         let until = campaigns.entry(case.campaign).or_default();
         *until = (*until).max(*seeds(case).end());
@@ -127,7 +127,7 @@ fn summary(done: Vec<TaskResult>, seconds: f64) -> Summary {
         }
     }
     let position = |line: &BugResult| CASES.iter().position(|case| case.bug.name() == line.bug);
-    bugs.order_by_key(position);
+    bugs.sort_by_key(position);
     let mut without: Vec<Control> = without.into_values().collect();
     for runs in &mut without {
         runs.not_as_expected.sort_unstable();

@@ -1,11 +1,11 @@
 //! Generates the Markdown page that lists the guarantees and measurements of every pair of
 //! consistency levels.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use hearsay_core::{ClusterConfig, NodeId, ReadRepair};
 use hearsay_plan::promises::{Configuration, Standing, promises};
-use hearsay_support::SortedMap;
 use hearsay_workloads::Level;
 
 use super::measure::Measurement;
@@ -139,7 +139,7 @@ fn write_measured(out: &mut String, measured: &[(Configuration, Measurement)], s
          |---|---|---|---|---|---|---|"
     )?;
 
-    let mut without_counterexample: SortedMap<&str, Vec<String>> = SortedMap::new();
+    let mut without_counterexample: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (replication, (repair, repair_name)) in
         REPLICATIONS.into_iter().flat_map(|count| REPAIRS.map(|repair| (count, repair)))
     {

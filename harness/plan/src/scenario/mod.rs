@@ -8,7 +8,8 @@
 pub(crate) mod text;
 pub(crate) mod validate;
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
+
 use hearsay_workloads::Action;
 
 use crate::make::{generate_operations, route_operations};
@@ -47,8 +48,8 @@ impl Plan {
 
     /// Returns the indexes of the preloaded keys that the operations of the steps use. The history needs their first
     /// values, so a client of the steps writes them, and the models of the workload check them.
-    pub fn preloaded_step_keys(&self) -> SortedSet<u32> {
-        let Some(preload) = self.preload else { return SortedSet::new() };
+    pub fn preloaded_step_keys(&self) -> BTreeSet<u32> {
+        let Some(preload) = self.preload else { return BTreeSet::new() };
         let operations = self.steps.iter().filter_map(|step| step.operation());
         let keys = operations.flat_map(|operation| self.workload.keys(&operation.action));
         let has_registers = matches!(self.workload.name(), "register" | "scan");
@@ -64,7 +65,7 @@ impl Plan {
 
     /// Returns the names of the clients of the steps, in the order of their first operations.
     pub fn step_clients(&self) -> Vec<&str> {
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         let clients = self.steps.iter().filter_map(|step| Some(step.operation()?.client.as_str()));
         let preloader = (!self.preloaded_step_keys().is_empty()).then_some(PRELOAD_CLIENT);
         clients.chain(preloader).filter(|client| seen.insert(*client)).collect()
@@ -103,7 +104,7 @@ impl Plan {
     }
 
     fn remove_orphans(&mut self) {
-        let mut injected = SortedSet::new();
+        let mut injected = BTreeSet::new();
         let mut targets = Vec::new();
         for step in &self.steps {
             if let Task::Inject { fault, target } = &step.task {
@@ -131,7 +132,7 @@ impl Plan {
 
     fn time_faults(&mut self) {
         let end_ms = nominal_ms(&self.steps);
-        let mut periods: SortedMap<&str, (u64, u64)> = SortedMap::new();
+        let mut periods: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
         let mut now_ms = 0_u64;
         for step in &self.steps {
             match &step.task {
@@ -151,7 +152,7 @@ impl Plan {
             *at_ms = from_ms;
             *duration_ms = if ends_at_once(fault, self.subject.as_ref()) { FAULT_STEP_MS } else { until_ms - from_ms };
         }
-        self.faults.order_by_key(|planned| planned.at_ms);
+        self.faults.sort_by_key(|planned| planned.at_ms);
         self.phases = Phases { warmup_ms: 0, faults_ms: end_ms, healed_ms: 0, ..self.phases };
     }
 }

@@ -1,10 +1,11 @@
 //! The rules for the steps of a plan. The parser of scenarios reports the same problems, with their lines.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use hearsay_core::NodeId;
 use hearsay_faults::link::LinkScope;
 use hearsay_faults::reading::{DURATION_MAX_MS, join};
 use hearsay_faults::{Event, Fault};
-use hearsay_support::{SortedMap, SortedSet};
 use hearsay_workloads::{Action, DELETE_RANGE, LEVELS_ALLOWED, Level, WRITE_LEVELS_ALLOWED};
 
 use crate::campaign::Campaign;
@@ -50,13 +51,13 @@ impl Plan {
         let mut state = State {
             plan: self,
             faults: self.faults.iter().map(|planned| (planned.id.as_str(), planned)).collect(),
-            injected: SortedSet::new(),
+            injected: BTreeSet::new(),
             active: Vec::new(),
-            backups: SortedSet::new(),
+            backups: BTreeSet::new(),
             members: self.cluster.members.iter().copied().collect(),
-            written: SortedSet::new(),
-            latest: SortedMap::new(),
-            labels: SortedSet::new(),
+            written: BTreeSet::new(),
+            latest: BTreeMap::new(),
+            labels: BTreeSet::new(),
             is_workload_running: false,
         };
         let problems = self.steps.iter().enumerate().filter_map(|(index, step)| Some((index, state.take(step).err()?)));
@@ -72,16 +73,16 @@ impl Plan {
 /// The effects of the steps so far.
 struct State<'a> {
     plan: &'a Plan,
-    faults: SortedMap<&'a str, &'a PlannedFault>,
-    injected: SortedSet<&'a str>,
+    faults: BTreeMap<&'a str, &'a PlannedFault>,
+    injected: BTreeSet<&'a str>,
     active: Vec<&'a PlannedFault>,
-    backups: SortedSet<&'a str>,
-    members: SortedSet<NodeId>,
-    written: SortedSet<(&'a str, u64)>,
+    backups: BTreeSet<&'a str>,
+    members: BTreeSet<NodeId>,
+    written: BTreeSet<(&'a str, u64)>,
     /// The latest operation of each client.
-    latest: SortedMap<&'a str, &'a Operation>,
+    latest: BTreeMap<&'a str, &'a Operation>,
     /// The background commands that have not been canceled.
-    labels: SortedSet<&'a str>,
+    labels: BTreeSet<&'a str>,
     is_workload_running: bool,
 }
 

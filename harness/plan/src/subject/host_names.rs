@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
-use hearsay_support::SortedMap;
 
 use super::Subject;
 use super::place::node_named;
@@ -21,7 +20,7 @@ impl Subject {
     pub fn host_names(&self) -> BTreeMap<String, BTreeSet<NodeId>> {
         let mut stated = BTreeMap::<_, BTreeSet<_>>::new();
         let mut names = BTreeMap::new();
-        let mut counts = SortedMap::new();
+        let mut counts = BTreeMap::new();
         for node in (1..=self.nodes).map(NodeId).chain(self.job_nodes()) {
             let Some((name, role)) = self.role_of(node) else { continue };
             let number = counts.entry(name).and_modify(|count| *count += 1).or_insert(1);

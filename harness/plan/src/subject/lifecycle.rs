@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 
 use hearsay_core::NodeId;
 use hearsay_faults::reading::join;
-use hearsay_support::SortedMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Role, Subject};
@@ -133,8 +132,7 @@ impl Subject {
 
     /// Returns roles that wait for each other, with the first one repeated at the end.
     fn dependency_cycle(&self) -> Option<Vec<&str>> {
-        let mut waiting: SortedMap<_, _> =
-            self.roles.iter().map(|(name, role)| (name, self.conditions(role))).collect();
+        let mut waiting: BTreeMap<_, _> = self.roles.iter().map(|(name, role)| (name, self.conditions(role))).collect();
         while let Some((&free, _)) = waiting.iter().find(|(_, on)| !on.keys().any(|name| waiting.contains_key(name))) {
             waiting.remove(free);
         }

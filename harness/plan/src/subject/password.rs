@@ -8,7 +8,6 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use hearsay_support::OrderBy;
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -106,7 +105,7 @@ impl Password {
         ];
 
         all.retain(|spelling| !spelling.is_empty());
-        all.order_by(|a, b| (b.len(), b).cmp(&(a.len(), a)));
+        all.sort_by(|a, b| (b.len(), b).cmp(&(a.len(), a)));
         all.dedup();
         all
     }

@@ -5,7 +5,6 @@
 use std::cmp::Reverse;
 
 use hearsay_engine::exit::Outcome;
-use hearsay_support::OrderBy;
 use maud::{Html, html};
 
 use super::Row;
@@ -138,7 +137,7 @@ fn render_coverage(batch: &BatchTally) -> Html {
 /// Renders the table of campaigns, worst outcome first.
 fn render_campaigns(batch: &BatchTally) -> Html {
     let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
-    tallies.order_by_key(|tally| Reverse(tally.outcome));
+    tallies.sort_by_key(|tally| Reverse(tally.outcome));
     html! {
         section.scroll {
             h2 { "Campaigns" }

@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_engine::FAULT_INJECTION;
 use hearsay_engine::exit::Outcome;
-use hearsay_support::OrderBy;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -136,10 +135,10 @@ impl KnownFindings {
             }
         }
         if self.findings.len() > FINDINGS_MAX {
-            self.findings.order_by_key(|known| Reverse(known.last.clone()));
+            self.findings.sort_by_key(|known| Reverse(known.last.clone()));
             self.findings.truncate(FINDINGS_MAX);
         }
-        self.findings.order_by(|a, b| a.name().cmp(&b.name()));
+        self.findings.sort_by(|a, b| a.name().cmp(&b.name()));
     }
 }
 

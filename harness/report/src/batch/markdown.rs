@@ -4,8 +4,6 @@
 
 use std::fmt::Write;
 
-use hearsay_support::OrderBy;
-
 use super::Row;
 use super::matrix::{Entry, Matrix, Table};
 use crate::batch::tally::{BatchTally, CampaignTally};
@@ -50,7 +48,7 @@ pub fn markdown_with_matrix(batch: &BatchTally, matrix: &Matrix, bytes_max: usiz
     }
 
     let mut tallies: Vec<&CampaignTally> = batch.campaigns.iter().collect();
-    tallies.order_by_key(|tally| std::cmp::Reverse(tally.outcome));
+    tallies.sort_by_key(|tally| std::cmp::Reverse(tally.outcome));
     if !tallies.is_empty() {
         let header = "| campaign | verdict | runs |\n|---|---|---|\n";
         page.table(header, "campaign", tallies.into_iter().map(format_campaign));

@@ -10,7 +10,6 @@ use hearsay_checkers::{Judgement, Verdict};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::{FAULT_INJECTION, GOAL_PREFIX, RunReport, explains_each_kind, goals};
-use hearsay_support::OrderBy;
 use serde::{Deserialize, Serialize};
 
 use super::causes::Causes;
@@ -180,7 +179,7 @@ impl Check {
     /// Returns the findings, worst first.
     pub fn worst_first(&self) -> Vec<(&str, &Finding)> {
         let mut findings: Vec<_> = self.findings.iter().map(|(kind, finding)| (kind.as_str(), finding)).collect();
-        findings.order_by_key(|(_, finding)| (Reverse(finding.outcome), Reverse(finding.runs)));
+        findings.sort_by_key(|(_, finding)| (Reverse(finding.outcome), Reverse(finding.runs)));
         findings
     }
 }
@@ -494,7 +493,7 @@ pub(crate) fn rows_of<'a>(
     });
     let mut rows: Vec<Row<'_>> = batch_problems.chain(campaign_findings).collect();
     rows.retain(|row| row.outcome != Outcome::AsExpected);
-    rows.order_by_key(|row| {
+    rows.sort_by_key(|row| {
         let runs = row.finding.map_or(u64::MAX, |finding| finding.runs);
         let is_known = row.known_since().is_some();
         (is_known, Reverse(((!is_known).then_some(row.outcome), runs)))

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::{Judgement, Outcome as OperationOutcome, Phase, Verdict};
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
 use hearsay_workloads::Expectation;
 use serde::Serialize;
 
@@ -146,8 +145,8 @@ impl<'a> Data<'a> {
     fn fill_columns(&mut self, slots: Option<u64>, operations: &[&'a PageOperation]) {
         let clip = LengthLimit::for_operations(operations);
         let slot_of = |process: u64| slots.filter(|slots| *slots > 0).map_or(process, |slots| process % slots);
-        let slots_used: SortedSet<u64> = operations.iter().map(|operation| slot_of(operation.process)).collect();
-        let lanes: SortedMap<u64, usize> = slots_used.into_iter().zip(0..).collect();
+        let slots_used: BTreeSet<u64> = operations.iter().map(|operation| slot_of(operation.process)).collect();
+        let lanes: BTreeMap<u64, usize> = slots_used.into_iter().zip(0..).collect();
         self.lanes = lanes.keys().map(|slot| format!("c{slot}")).collect();
 
         let (mut functions, mut keys, mut nodes, mut errors) =
@@ -199,7 +198,7 @@ impl<'a> Data<'a> {
 /// A string interning table.
 #[derive(Default)]
 struct Interner<'a> {
-    numbers: SortedMap<&'a str, usize>,
+    numbers: BTreeMap<&'a str, usize>,
     texts: Vec<&'a str>,
 }
 
@@ -245,7 +244,7 @@ impl LengthLimit {
 pub fn violations(verdicts: &[JudgedVerdict]) -> impl Iterator<Item = &Verdict> {
     let mut judged: Vec<&JudgedVerdict> = verdicts.iter().collect();
     judged.retain(|judged| judged.verdict.judgement == Judgement::Violated);
-    judged.order_by_key(|judged| (judged.outcome == Outcome::AsExpected, judged.expectation == Expectation::Any));
+    judged.sort_by_key(|judged| (judged.outcome == Outcome::AsExpected, judged.expectation == Expectation::Any));
     judged.into_iter().map(|judged| &judged.verdict)
 }
 
@@ -261,7 +260,7 @@ pub fn is_allowed(report: &RunReport, verdict: &Verdict) -> bool {
 fn findings<'a>(page: &Page<'a>) -> Vec<Finding<'a>> {
     let mut findings = Vec::new();
     for verdict in violations(&page.report.verdicts) {
-        let indexes: SortedSet<u64> = verdict.operations.iter().map(|index| index.0).collect();
+        let indexes: BTreeSet<u64> = verdict.operations.iter().map(|index| index.0).collect();
         let is_named = |position: &usize| indexes.contains(&page.operations[*position].index);
         let named: Vec<usize> = (0..page.operations.len()).filter(is_named).collect();
         if !named.is_empty() {

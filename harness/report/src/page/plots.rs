@@ -4,7 +4,6 @@
 //! in the dark theme. Series also differ in line style.
 
 use hearsay_engine::report::FaultReport;
-use hearsay_support::OrderBy;
 use plotters::coord::types::RangedCoordf64;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
@@ -66,7 +65,7 @@ impl Plots<'_> {
         let [ok, fail, info]: [Vec<f64>; 3] = [&series.ok, &series.fail, &series.info].map(|counts| per_second(counts));
         // The final reads come in a burst. Scaling to that peak would flatten the rest of the plot.
         let mut all: Vec<f64> = (0..ok.len()).map(|at| ok[at] + fail[at] + info[at]).filter(|all| *all > 0.0).collect();
-        all.order_by(f64::total_cmp);
+        all.sort_by(f64::total_cmp);
         let high = all.get(all.len() * 9 / 10).map_or(1.0, |usual| usual * 1.5);
         self.plot(HEIGHT, high, &short, &|area| {
             let points = step_lines(series.step, ok.iter().copied().map(Some)).concat();

@@ -1,9 +1,9 @@
 //! Turns the resource usage of the nodes into charts.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use hearsay_engine::{Measure, ResourceSample, UsagePoint, usage};
-use hearsay_support::{OrderBy, SortedMap};
 
 use super::plots::{LINES_MAX, POINTS_MAX};
 use super::series::Chart;
@@ -16,7 +16,7 @@ pub(super) fn charts(samples: &[ResourceSample], end: u64) -> Vec<Chart> {
     let samples = &samples[..samples.partition_point(|sample| sample.time <= end)];
     let mut rounds = Vec::from_iter(samples.iter().map(|sample| sample.time));
     // A line has a gap at each restart, even if no node was sampled meanwhile.
-    let mut latest = SortedMap::new();
+    let mut latest = BTreeMap::new();
     for sample in samples {
         let previous = latest.insert(&sample.node, sample).filter(|previous| previous.pid != sample.pid);
         rounds.extend(previous.map(|_| sample.time.saturating_sub(1)));
@@ -29,11 +29,11 @@ pub(super) fn charts(samples: &[ResourceSample], end: u64) -> Vec<Chart> {
     let chart = |resource| {
         let peak = |points: &[UsagePoint]| points.iter().map(|point| point.value).max();
         let mut nodes = Vec::from_iter(usage(samples, resource));
-        nodes.order_by_key(|(_, points)| Reverse(peak(points)));
+        nodes.sort_by_key(|(_, points)| Reverse(peak(points)));
         nodes.truncate(LINES_MAX);
         let highest = peak(&nodes.first()?.1).filter(|highest| *highest > 0)?;
         // Sort n2 before n10.
-        nodes.order_by_key(|(node, _)| (node.len(), *node));
+        nodes.sort_by_key(|(node, _)| (node.len(), *node));
 
         let (size_unit, size) = if highest < 10 * MIB { ("(KiB)", KIB) } else { ("(MiB)", MIB) };
         let (name, unit, divisor) = match resource {

@@ -1,10 +1,10 @@
 //! Computes rates, latencies and outages over time from all operations of a run.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
 use hearsay_checkers::Outcome;
-use hearsay_support::{OrderBy, SortedMap};
 use serde::Serialize;
 
 use super::{PageOperation, Sample};
@@ -112,16 +112,16 @@ impl Samples {
     /// Converts the samples to one chart per metric.
     pub(super) fn of(samples: &[Sample]) -> Samples {
         let line = |value: fn(&Sample) -> Option<u64>| vec![(String::new(), samples.iter().map(value).collect())];
-        let mut totals: SortedMap<&String, u64> = SortedMap::new();
+        let mut totals: BTreeMap<&String, u64> = BTreeMap::new();
         for (sender, bytes) in samples.iter().flat_map(|sample| &sample.sent) {
             *totals.entry(sender).or_default() += bytes;
         }
 
         let mut senders: Vec<&String> = totals.keys().copied().collect();
-        senders.order_by_key(|sender| Reverse(totals[sender]));
+        senders.sort_by_key(|sender| Reverse(totals[sender]));
         senders.truncate(SENDERS_MAX);
         // Sort n2 before n10.
-        senders.order_by_key(|sender| (sender.len(), *sender));
+        senders.sort_by_key(|sender| (sender.len(), *sender));
         let traffic =
             if senders.len() < totals.len() { "Traffic sent by the busiest nodes" } else { "Traffic between nodes" };
         let sent = |sender: &&String| {

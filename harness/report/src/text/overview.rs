@@ -1,6 +1,7 @@
 //! Renders the default output of a run. A success is brief, and the clearest failure gets the space.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use hearsay_checkers::Judgement;
 use hearsay_engine::exit::Outcome;
@@ -8,7 +9,6 @@ use hearsay_engine::facts::CrashLog;
 use hearsay_engine::report::{FaultReport, JudgedVerdict, Problem, ProblemKind};
 use hearsay_engine::{RuleEffect, RunReport, explains_each_kind, shell_word};
 use hearsay_support::svg::shortened;
-use hearsay_support::{OrderBy, SortedMap};
 use hearsay_workloads::{Expectation, RESTARTS};
 
 use super::{ReportWriter, explains_one_of_many, fault_window};
@@ -78,7 +78,7 @@ fn failures(report: &RunReport) -> Vec<&JudgedVerdict> {
         _ => judged.outcome != Outcome::AsExpected,
     };
     let mut failures = Vec::from_iter(report.verdicts.iter().filter(needs_explanation));
-    failures.order_by_key(|judged| {
+    failures.sort_by_key(|judged| {
         let is_located = report.onset_of(&judged.verdict.checker).is_some_and(|onset| onset.node.is_some());
         Reverse((is_located, judged.outcome))
     });
@@ -114,7 +114,7 @@ impl ReportWriter {
             };
             Vec::from_iter(report.faults.iter().map(describe)).join("; ")
         } else {
-            let mut counts: SortedMap<(&str, &str), usize> = SortedMap::new();
+            let mut counts: BTreeMap<(&str, &str), usize> = BTreeMap::new();
             for fault in &report.faults {
                 *counts.entry((state(fault), fault.name.split([' ', ',']).next().unwrap_or_default())).or_default() +=
                     1;
@@ -176,7 +176,7 @@ impl ReportWriter {
     /// Explains the problems and the first failure, and states each further failure in one sentence.
     fn explain(&mut self, report: &RunReport, failures: &[&JudgedVerdict]) {
         let mut problems = Vec::from_iter(&report.problems);
-        problems.order_by_key(|problem| problem.kind != ProblemKind::NodeDied);
+        problems.sort_by_key(|problem| problem.kind != ProblemKind::NodeDied);
         if let [first, further @ ..] = &problems[..] {
             self.add_section("Problems");
             self.item(&report.roles.label(&abridged(first)));

@@ -1,10 +1,11 @@
 //! Turns the faults and the operations of a run into entries of its merged log.
 
+use std::collections::BTreeMap;
+
 use hearsay_engine::NodeRoles;
 use hearsay_engine::report::FaultReport;
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_report::logs::{EntryKind, LogEntry};
-use hearsay_support::SortedMap;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -49,7 +50,7 @@ pub(super) struct OperationEvent {
 impl OperationEvent {
     /// Reads the history of a run.
     pub(super) fn all(run: &RunDirectory) -> Result<Stream<'static, OperationEvent>, StoreError> {
-        let mut in_flight = SortedMap::new();
+        let mut in_flight = BTreeMap::new();
         let mut pair = move |mut event: OperationEvent| {
             if event.kind == "invoke" {
                 in_flight.insert(event.process.as_u64(), (event.index, event.node.clone()));

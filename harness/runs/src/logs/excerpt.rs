@@ -3,13 +3,12 @@
 //! Every log gets an equal share of the excerpt, so that a chatty node cannot hide the others. A log
 //! fills its share with the lines nearest to the violation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_engine::store::RunDirectory;
 use hearsay_engine::{RunReport, shell_word};
 use hearsay_report::logs::{EntryKind, LogEntry, LogExcerpt};
 use hearsay_report::page::is_allowed;
-use hearsay_support::{SortedMap, SortedSet};
 
 use super::merge::{LogFilter, MergedLog, list};
 use super::violation::{Finding, Violation};
@@ -37,7 +36,7 @@ type Distance = Option<(u64, u64)>;
 /// Returns the excerpts for the most important violations. An error becomes a note in its excerpt.
 pub(crate) fn excerpts(run: &RunDirectory, report: &RunReport) -> Vec<LogExcerpt> {
     // The page shows models with the same counterexample as one violation.
-    let mut explanations = SortedSet::new();
+    let mut explanations = BTreeSet::new();
     let findings = Finding::all(run, report).filter(|finding| match *finding {
         Finding::Exit => true,
         Finding::Model(verdict) => !is_allowed(report, verdict) && explanations.insert(&verdict.explanation),
@@ -66,7 +65,7 @@ fn fill(
     let log = MergedLog::open(run, &filter)?;
     excerpt.notes = log.notes();
 
-    let mut shares: SortedMap<(EntryKind, String), Share> = SortedMap::new();
+    let mut shares: BTreeMap<(EntryKind, String), Share> = BTreeMap::new();
     for (position, entry) in log.entries()?.enumerate() {
         let mut entry = entry?;
         let is_forbidden = entry.violation && entry.kind == EntryKind::Log;
@@ -84,7 +83,7 @@ fn fill(
     // The shares take turns. In a large cluster, the nearest entries win the last turn.
     let mut turns: Vec<_> = shares.values().flat_map(|share| share.nearest.keys().enumerate()).collect();
     turns.sort_unstable();
-    let chosen: SortedSet<usize> = turns.iter().take(ENTRIES_MAX).map(|(_, (_, position))| *position).collect();
+    let chosen: BTreeSet<usize> = turns.iter().take(ENTRIES_MAX).map(|(_, (_, position))| *position).collect();
 
     let mut entries = BTreeMap::new();
     let mut omitted = Vec::new();

@@ -10,7 +10,6 @@ use hearsay_engine::store::log_times::{LogClock, Stamp, times_path};
 use hearsay_engine::store::{RunDirectory, StoreError, plain_or_compressed};
 use hearsay_engine::visible_text;
 use hearsay_report::logs::{EntryKind, LogEntry};
-use hearsay_support::OrderBy;
 
 use crate::json_lines::{self, Stream, unreadable};
 
@@ -47,7 +46,7 @@ impl LogFile {
             Some(LogFile { name, is_empty, path, origin, is_simulated })
         };
         let mut logs: Vec<LogFile> = entries.iter().filter_map(describe).collect();
-        logs.order_by(|a, b| (a.name.len(), &a.name).cmp(&(b.name.len(), &b.name)));
+        logs.sort_by(|a, b| (a.name.len(), &a.name).cmp(&(b.name.len(), &b.name)));
         Ok(logs)
     }
 

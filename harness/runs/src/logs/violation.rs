@@ -1,5 +1,6 @@
 //! Finds the times and the entries that make up a violation.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use hearsay_checkers::Verdict;
@@ -11,7 +12,6 @@ use hearsay_engine::{Onset, RunReport, damaged_at, first_match_line, first_match
 use hearsay_plan::FORBIDDEN_LOGS;
 use hearsay_report::logs::{EntryKind, LogEntry};
 use hearsay_report::page::violations;
-use hearsay_support::{OrderBy, SortedSet};
 use hearsay_workloads::RESTARTS;
 
 use super::events::OperationEvent;
@@ -47,7 +47,7 @@ impl<'a> Finding<'a> {
 #[derive(Debug)]
 pub struct Violation {
     /// The indexes of the operations in the counterexample.
-    pub(super) indexes: SortedSet<u64>,
+    pub(super) indexes: BTreeSet<u64>,
     /// The invocations and completions of those operations, or the failure that a program reported.
     pub(super) operations: Vec<LogEntry>,
     /// The forbidden line or the exit.
@@ -80,7 +80,7 @@ impl Violation {
         finding: Finding<'_>,
     ) -> Result<Violation, StoreError> {
         let logs = LogFile::all(run, report.simulation.is_some())?;
-        let mut indexes = SortedSet::new();
+        let mut indexes = BTreeSet::new();
         let mut log_entry = None;
         let mut reported_time = None;
         let mut operations = Vec::new();
@@ -113,7 +113,7 @@ impl Violation {
                 report.faults_of(onset).flat_map(|fault| [fault.from, fault.to]).flatten().map(|time| time as i64);
             times = markers.iter().filter_map(|entry| entry.time).chain(faults).collect();
             operations.extend(markers);
-            operations.order_by_key(|entry| entry.time);
+            operations.sort_by_key(|entry| entry.time);
         }
         times.sort_unstable();
 
@@ -164,7 +164,7 @@ fn exited_node(run: &RunDirectory, report: &RunReport) -> Option<String> {
     Some(Facts::load(run, report).ok()?.exits.first()?.node?.to_string())
 }
 
-fn find_operations(run: &RunDirectory, indexes: &SortedSet<u64>) -> Result<Vec<LogEntry>, StoreError> {
+fn find_operations(run: &RunDirectory, indexes: &BTreeSet<u64>) -> Result<Vec<LogEntry>, StoreError> {
     let events = OperationEvent::all(run)?.filter(|it| !matches!(it, Ok(event) if !indexes.contains(&event.index)));
     events.take(2 * indexes.len()).map(|event| Ok(event?.entry(true))).collect()
 }

@@ -1,11 +1,11 @@
 //! Reads the data for a run's HTML page from its directory.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_checkers::{Event, EventType, Items, Outcome};
 use hearsay_engine::store::{RunDirectory, StoreError, load_json};
 use hearsay_report::page::{Drawing, PageOperation, SmallerPlan};
-use hearsay_support::SortedMap;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -24,7 +24,7 @@ pub(super) fn each_line<T: DeserializeOwned + 'static>(
 /// at which a client gave up.
 pub(super) fn operations(run: &RunDirectory) -> Result<Vec<PageOperation>, StoreError> {
     let mut operations: Vec<PageOperation> = Vec::new();
-    let mut open: SortedMap<u64, usize> = SortedMap::new();
+    let mut open: BTreeMap<u64, usize> = BTreeMap::new();
     each_line(&run.history(), |event: Event| {
         let value = format_value(&event);
         let outcome = match event.kind {

@@ -1,9 +1,10 @@
 //! Converts an imported history to the operations of an HTML page, for `hearsay check FILE --html
 //! OUT`.
 
+use std::collections::BTreeMap;
+
 use hearsay_checkers::record::{Datum, Process, RecordedOperation, Recording};
 use hearsay_report::page::PageOperation;
-use hearsay_support::{OrderBy, SortedMap};
 
 use crate::RunsError;
 
@@ -46,7 +47,7 @@ pub(super) fn operations(recording: &Recording, origin: Option<u64>) -> Result<(
         });
     }
 
-    operations.order_by_key(|operation| operation.invoked);
+    operations.sort_by_key(|operation| operation.invoked);
     Ok((operations, has_times))
 }
 
@@ -61,7 +62,7 @@ fn format_datum(datum: &Datum) -> String {
 /// Assigns numbers to named and anonymous clients.
 #[derive(Default)]
 struct ClientNumbers {
-    named: SortedMap<Process, u64>,
+    named: BTreeMap<Process, u64>,
     /// For operations without a process, the time until which each timeline row is occupied.
     busy_until: Vec<u64>,
 }

@@ -2,13 +2,12 @@
 //! hints (writes waiting for an unreachable replica), siblings (concurrent versions of a key) and
 //! traffic. The harness polls all nodes in rounds, and the file has one line per node and round.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::{FinalEntry, FinalState};
 use hearsay_engine::Curve;
 use hearsay_engine::store::{Observed, RunDirectory, StoreError, load_json};
 use hearsay_report::page::Sample;
-use hearsay_support::{SortedMap, SortedSet};
 use serde::Deserialize;
 
 use super::evidence::each_line;
@@ -131,7 +130,7 @@ fn group_senders(sent: &BTreeMap<String, u64>, size: usize) -> BTreeMap<String, 
 
 /// Counts the keys whose replicas differ at the end. A deleted key may be absent from any replica.
 fn differing_at_end(state: &FinalState) -> u64 {
-    let mut replicas: SortedMap<&str, Vec<&FinalEntry>> = SortedMap::new();
+    let mut replicas: BTreeMap<&str, Vec<&FinalEntry>> = BTreeMap::new();
     for entry in &state.entries {
         replicas.entry(&entry.key).or_default().push(entry);
     }
@@ -151,12 +150,12 @@ fn samples_from_rounds(rounds: &[BTreeMap<String, NodeStatus>], replication: usi
     // The last round in which each node responded. A node that is temporarily down keeps its data,
     // but a node that left has none.
     let has_responded = |line: &&NodeStatus| line.state_digest.is_some();
-    let last_round: SortedMap<&str, usize> = (0..)
+    let last_round: BTreeMap<&str, usize> = (0..)
         .zip(rounds)
         .flat_map(|(at, round)| round.values().filter(has_responded).map(move |line| (line.node.as_str(), at)))
         .collect();
 
-    let mut latest: SortedMap<&str, &NodeStatus> = SortedMap::new();
+    let mut latest: BTreeMap<&str, &NodeStatus> = BTreeMap::new();
     let mut samples = Vec::new();
     for (at, round) in rounds.iter().enumerate() {
         let mut sample = Sample { time: round.values().map(|line| line.time).max().unwrap_or(0), ..Sample::default() };
@@ -174,7 +173,7 @@ fn samples_from_rounds(rounds: &[BTreeMap<String, NodeStatus>], replication: usi
             }
         }
 
-        let digests: SortedSet<&String> = round.values().filter_map(|line| line.state_digest.as_ref()).collect();
+        let digests: BTreeSet<&String> = round.values().filter_map(|line| line.state_digest.as_ref()).collect();
         // State digests are comparable only if all nodes hold all keys.
         sample.states = Some(digests.len() as u64).filter(|states| replication >= nodes && *states > 0);
         latest.retain(|node, _| last_round.get(node).is_some_and(|last| *last >= at));

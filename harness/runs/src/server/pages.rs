@@ -4,7 +4,6 @@ use std::io;
 use std::path::Path;
 
 use hearsay_engine::exit::Outcome;
-use hearsay_support::OrderBy;
 use maud::{DOCTYPE, Html, html};
 
 use crate::listing::{Stored, megabytes, read_store};
@@ -81,11 +80,11 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
     };
     let mut runs: Vec<&Stored> = all.iter().filter(is_selected).collect();
     match query.sort.as_str() {
-        "campaign" => runs.order_by(|a, b| a.campaign.cmp(&b.campaign)),
-        "seed" => runs.order_by_key(|run| run.seed),
-        "verdict" => runs.order_by_key(|run| std::cmp::Reverse(run.outcome.unwrap_or(Outcome::Unknown))),
-        "duration" => runs.order_by_key(|run| std::cmp::Reverse(run.seconds)),
-        "size" => runs.order_by_key(|run| std::cmp::Reverse(run.bytes)),
+        "campaign" => runs.sort_by(|a, b| a.campaign.cmp(&b.campaign)),
+        "seed" => runs.sort_by_key(|run| run.seed),
+        "verdict" => runs.sort_by_key(|run| std::cmp::Reverse(run.outcome.unwrap_or(Outcome::Unknown))),
+        "duration" => runs.sort_by_key(|run| std::cmp::Reverse(run.seconds)),
+        "size" => runs.sort_by_key(|run| std::cmp::Reverse(run.bytes)),
         _ => {}
     }
 

@@ -3,6 +3,7 @@
 //! The kernel implements permission checks, file locks, pipes and sockets itself. It turns `msync`
 //! and writes with `O_SYNC` or `O_DSYNC` into write requests followed by a sync request.
 
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::ops::Range;
 use std::path::Path;
@@ -17,7 +18,6 @@ use fuser::{
     WriteFlags, XattrFlags,
 };
 use hearsay_faults::Operation;
-use hearsay_support::SortedMap;
 use nix::errno::Errno;
 use nix::libc;
 
@@ -36,7 +36,7 @@ const OPEN_FLAGS: FopenFlags = FopenFlags::FOPEN_NOFLUSH.union(FopenFlags::FOPEN
 /// The directories that are open.
 #[derive(Default)]
 struct Listings {
-    by_handle: SortedMap<u64, Listing>,
+    by_handle: BTreeMap<u64, Listing>,
     next_handle: u64,
 }
 
@@ -48,7 +48,7 @@ pub(super) struct DiskFilesystem {
     names: Names,
     /// The bytes of each synchronous write whose sync is still to come, by file handle and thread.
     /// A FUSE sync request has no range, but the writing thread sends it as its next request.
-    synchronous_writes: Mutex<SortedMap<(u64, u32), Range<u64>>>,
+    synchronous_writes: Mutex<BTreeMap<(u64, u32), Range<u64>>>,
 }
 
 impl DiskFilesystem {
@@ -71,7 +71,7 @@ impl DiskFilesystem {
         self.listings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn synchronous_writes(&self) -> MutexGuard<'_, SortedMap<(u64, u32), Range<u64>>> {
+    fn synchronous_writes(&self) -> MutexGuard<'_, BTreeMap<(u64, u32), Range<u64>>> {
         self.synchronous_writes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

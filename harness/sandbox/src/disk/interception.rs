@@ -1,11 +1,11 @@
 //! Shows the operations of one mount, with their paths, to an interceptor that can hold or fail them.
 
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::panic::RefUnwindSafe;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hearsay_faults::{Event, FileOperation, Operation};
-use hearsay_support::SortedMap;
 
 use super::tree::{Ino, ROOT};
 use super::volume::Result;
@@ -37,7 +37,7 @@ struct Known {
 
 /// The latest name and the latest operation of each inode that the kernel has looked up.
 #[derive(Default)]
-pub(super) struct Names(Mutex<SortedMap<Ino, Known>>);
+pub(super) struct Names(Mutex<BTreeMap<Ino, Known>>);
 
 impl Names {
     pub(super) fn set_name(&self, ino: Ino, entry: Entry<'_>) {
@@ -82,7 +82,7 @@ impl Names {
         if parts.is_empty() { ".".to_owned() } else { parts.join("/") }
     }
 
-    fn lock(&self) -> MutexGuard<'_, SortedMap<Ino, Known>> {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<Ino, Known>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

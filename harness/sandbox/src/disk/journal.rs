@@ -4,11 +4,9 @@
 //! in order. With POSIX semantics, any record can commit together with the earlier records that it
 //! depends on.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ffi::OsString;
 use std::time::{Duration, SystemTime};
-
-use hearsay_support::{SortedMap, SortedSet};
 
 use super::tree::{Change, Ino};
 
@@ -63,7 +61,7 @@ pub(super) struct Journal {
     records: VecDeque<Record>,
     last: Position,
     /// How often each inode occurs as a link target in the records.
-    link_targets: SortedMap<Ino, usize>,
+    link_targets: BTreeMap<Ino, usize>,
 }
 
 impl Journal {
@@ -105,10 +103,10 @@ impl Journal {
     /// Removes the selected records and all records that they depend on, in their original order.
     /// A record depends on the earlier records that change one of the same objects.
     pub(super) fn take_with_dependencies(&mut self, mut select: impl FnMut(&Record) -> bool) -> Vec<Record> {
-        let mut objects = SortedSet::new();
-        let mut removed_directories = SortedSet::new();
+        let mut objects = BTreeSet::new();
+        let mut removed_directories = BTreeSet::new();
         let mut moves_directory = false;
-        let mut positions = SortedSet::new();
+        let mut positions = BTreeSet::new();
         for record in self.records.iter().rev() {
             let is_needed = select(record)
                 || (moves_directory && record.moves_directory)

@@ -3,7 +3,7 @@
 //! Only the first read of a witness is evidence. Until one witness is repaired, their reads are therefore
 //! spread over `converge_within`, and the last witness waits for the deadline.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use hearsay_checkers::EventType;
@@ -13,7 +13,6 @@ use hearsay_engine::final_reads::{ATTEMPTS_MAX, reads_in_order};
 use hearsay_engine::load::Load;
 use hearsay_engine::{Witness, reads_witnesses_at_one, witnesses};
 use hearsay_plan::{Plan, PlannedOperation};
-use hearsay_support::SortedMap;
 
 use super::{Deadline, LiveHistory, ROUNDS_MAX};
 use crate::recorder::Line;
@@ -32,7 +31,7 @@ pub(super) async fn read_witnesses<C: Client>(
     if reads_witnesses_at_one(plan) {
         settings.read_level = Level::One;
     }
-    let mut readers = SortedMap::new();
+    let mut readers = BTreeMap::new();
     for (node, slot) in load.readers() {
         let keys = witnesses.iter().map(|witness| &witness.key);
         let (settings, operations) = reads_in_order(slot, settings, node, keys);

@@ -19,7 +19,6 @@ use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
 use hearsay_faults::PacketFilter;
-use hearsay_support::SortedSet;
 
 use super::{AddressPair, Firewall, FirewallError, PortField, rules_of};
 
@@ -160,7 +159,7 @@ fn check(what: &'static str, output: Output) -> Result<Output, FirewallError> {
 
 /// Returns the complete filter table in the format of `iptables-restore`.
 fn render_table(blocked: &BTreeSet<AddressPair>, filters: &str) -> String {
-    let sources: SortedSet<Ipv4Addr> = blocked.iter().map(|&(source, _)| source).collect();
+    let sources: BTreeSet<Ipv4Addr> = blocked.iter().map(|&(source, _)| source).collect();
     let mut text = "*filter\n:INPUT ACCEPT\n:FORWARD ACCEPT\n:OUTPUT ACCEPT\n:hearsay -\n".to_string();
     let mut rules = "-A FORWARD -j hearsay\n-A OUTPUT -j hearsay\n".to_string();
     // Writing to a string does not fail.

@@ -11,12 +11,12 @@
 //! mounts below `/tmp`. In that case `/tmp` is a private directory in which every existing entry of
 //! the host's `/tmp` is shared.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::io;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
-use hearsay_support::SortedSet;
 use nix::fcntl::OFlag;
 use nix::mount::{MsFlags, mount};
 
@@ -25,7 +25,7 @@ use crate::mounts::{bind, context, descriptor_path, open_path};
 /// Mounts both directories in the calling thread's mount namespace. Their contents are stored in
 /// `storage`, and `program` stays visible.
 pub(super) fn mount_all(storage: &Path, shared: &[&Path], program: &Path) -> io::Result<()> {
-    let mut shared: SortedSet<PathBuf> = shared.iter().filter_map(|path| path.canonicalize().ok()).collect();
+    let mut shared: BTreeSet<PathBuf> = shared.iter().filter_map(|path| path.canonicalize().ok()).collect();
     if let Some(tmp) = Directory::open("/tmp", storage.join("tmp"))? {
         tmp.mount_overlay(&shared).map_err(context("cannot mount a private /tmp"))?;
     }
@@ -57,7 +57,7 @@ impl Directory {
         Ok(Some(Directory { original: open_path(&path, OFlag::O_DIRECTORY)?, path, private }))
     }
 
-    fn mount_overlay(&self, shared: &SortedSet<PathBuf>) -> io::Result<()> {
+    fn mount_overlay(&self, shared: &BTreeSet<PathBuf>) -> io::Result<()> {
         // An overlay does not show the mounts below its lower directory.
         let mut with_mounts = shared.clone();
         with_mounts.extend(mount_points(&fs::read("/proc/thread-self/mountinfo")?));
@@ -79,7 +79,7 @@ impl Directory {
     }
 
     /// Mounts the private directory without an overlay.
-    fn mount_private(&self, shared: &SortedSet<PathBuf>, share_existing_entries: bool) -> io::Result<()> {
+    fn mount_private(&self, shared: &BTreeSet<PathBuf>, share_existing_entries: bool) -> io::Result<()> {
         bind(&self.private, &self.path)?;
         if share_existing_entries {
             for entry in fs::read_dir(descriptor_path(&self.original))?.flatten() {
@@ -91,7 +91,7 @@ impl Directory {
     }
 
     /// Shares the paths that are below this directory, except those that a parent already covers.
-    fn share_all(&self, paths: &SortedSet<PathBuf>) -> io::Result<()> {
+    fn share_all(&self, paths: &BTreeSet<PathBuf>) -> io::Result<()> {
         let below = paths.iter().filter_map(|path| path.strip_prefix(&self.path).ok());
         let mut last_shared: Option<&Path> = None;
         for relative in below.filter(|relative| !relative.as_os_str().is_empty()) {

@@ -7,7 +7,6 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use hearsay_support::OrderBy;
 use nix::fcntl::OFlag;
 use nix::mount::{MsFlags, mount};
 
@@ -232,7 +231,7 @@ impl ImageRoot {
         all.extend(
             self.image.mounts.keys().enumerate().map(|(index, target)| (self.mount_view(index), target.clone())),
         );
-        all.order_by_key(|(_, target)| resolve(&self.path(), target).map_or(0, |path| path.components().count()));
+        all.sort_by_key(|(_, target)| resolve(&self.path(), target).map_or(0, |path| path.components().count()));
 
         for (source, target) in all {
             let attach = || {

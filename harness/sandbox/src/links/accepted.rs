@@ -2,10 +2,10 @@
 //!
 //! Reading a table is slow even if it is empty, because the kernel scans a hash table that all namespaces share.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr, SocketAddrV4};
 use std::{fs, io};
 
-use hearsay_support::SortedSet;
 use procfs::FromReadSI;
 use procfs::net::{TcpNetEntries, TcpState};
 
@@ -23,7 +23,7 @@ pub(super) fn accepted_connections() -> io::Result<Vec<(SocketAddrV4, SocketAddr
         let matching = sockets.iter().filter(move |socket| socket.state == state);
         matching.filter_map(|socket| ipv4(socket.local_address).zip(ipv4(socket.remote_address)))
     };
-    let ports: SortedSet<u16> = in_state(TcpState::Listen).map(|(local, _)| local.port()).collect();
+    let ports: BTreeSet<u16> = in_state(TcpState::Listen).map(|(local, _)| local.port()).collect();
     Ok(in_state(TcpState::Established).filter(|(local, _)| ports.contains(&local.port())).collect())
 }
 

@@ -10,10 +10,10 @@
 //!
 //! A dropped connection outlives its fault, because an end learns of the loss only when it sends.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
 
 use hearsay_faults::{Disruption, Evidence};
-use hearsay_support::{SortedMap, SortedSet};
 use rand::RngExt;
 use rand_chacha::ChaCha12Rng;
 
@@ -45,10 +45,10 @@ enum Connection {
 
 pub(super) struct Disruptor {
     /// The affected hosts, as (server, caller). The set is empty after the heal.
-    pub(super) pairs: SortedSet<AddressPair>,
+    pub(super) pairs: BTreeSet<AddressPair>,
     disruption: Disruption,
     rng: ChaCha12Rng,
-    connections: SortedMap<Ends, Connection>,
+    connections: BTreeMap<Ends, Connection>,
     /// The packets that the emulator must send.
     pub(super) outbox: Vec<Vec<u8>>,
     replies: u64,
@@ -60,8 +60,8 @@ pub(super) struct Disruptor {
 }
 
 impl Disruptor {
-    pub(super) fn new(pairs: SortedSet<AddressPair>, disruption: Disruption, rng: ChaCha12Rng) -> Disruptor {
-        let connections = SortedMap::new();
+    pub(super) fn new(pairs: BTreeSet<AddressPair>, disruption: Disruption, rng: ChaCha12Rng) -> Disruptor {
+        let connections = BTreeMap::new();
         let outbox = Vec::new();
         Disruptor {
             pairs,

@@ -25,7 +25,7 @@
 //! sample.
 
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::AsFd;
@@ -36,7 +36,6 @@ use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_faults::ActionError;
-use hearsay_support::{SortedMap, SortedSet};
 use hearsay_workloads::stream;
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::time::TimeSpec;
@@ -90,7 +89,7 @@ pub struct Emulator {
     thread: Option<JoinHandle<()>>,
     routes: Routes,
     /// The degraded pairs of each active fault, by fault ID.
-    faults: SortedMap<String, Vec<(Endpoint, Endpoint)>>,
+    faults: BTreeMap<String, Vec<(Endpoint, Endpoint)>>,
 }
 
 /// The state shared with the emulator's thread.
@@ -98,20 +97,20 @@ struct State {
     /// The origin of all times in nanoseconds.
     began: Instant,
     /// The fault ID and the link model of each degraded pair.
-    lines: SortedMap<AddressPair, (Arc<str>, Line<ChaCha12Rng>)>,
+    lines: BTreeMap<AddressPair, (Arc<str>, Line<ChaCha12Rng>)>,
     /// The distance of each pair in different zones, in nanoseconds.
-    distances: SortedMap<AddressPair, u64>,
+    distances: BTreeMap<AddressPair, u64>,
     /// The packet statistics of each active fault, by fault ID.
-    tallies: SortedMap<Arc<str>, Tally>,
+    tallies: BTreeMap<Arc<str>, Tally>,
     /// The limits on the size of packets, by fault ID.
-    mtus: SortedMap<Arc<str>, Mtu>,
+    mtus: BTreeMap<Arc<str>, Mtu>,
     /// The active faults on TCP connections, by fault ID. They see a packet before its link does.
-    disruptors: SortedMap<String, Disruptor>,
+    disruptors: BTreeMap<String, Disruptor>,
     /// The queued packets, with the earliest delivery time first.
     held: BinaryHeap<Reverse<QueuedPacket>>,
     packets_received: u64,
     /// The addresses of paused nodes.
-    paused: SortedSet<Ipv4Addr>,
+    paused: BTreeSet<Ipv4Addr>,
     /// The reason why the thread exited, or `None` while it runs.
     exit_reason: Option<String>,
 }
@@ -140,14 +139,14 @@ impl Emulator {
         let routes = Routes::open(tun.index()).map_err(|error| ActionError(format!("cannot set routes: {error}")))?;
         let state = State {
             began: Instant::now(),
-            lines: SortedMap::new(),
-            distances: SortedMap::new(),
-            tallies: SortedMap::new(),
-            mtus: SortedMap::new(),
-            disruptors: SortedMap::new(),
+            lines: BTreeMap::new(),
+            distances: BTreeMap::new(),
+            tallies: BTreeMap::new(),
+            mtus: BTreeMap::new(),
+            disruptors: BTreeMap::new(),
             held: BinaryHeap::new(),
             packets_received: 0,
-            paused: SortedSet::new(),
+            paused: BTreeSet::new(),
             exit_reason: None,
         };
         let state = Arc::new(Mutex::new(state));
@@ -165,7 +164,7 @@ impl Emulator {
                 .spawn(emulate)
                 .map_err(|error| ActionError(format!("cannot start the link emulator's thread: {error}")))?
         };
-        Ok(Emulator { state, shutdown, thread: Some(thread), routes, faults: SortedMap::new() })
+        Ok(Emulator { state, shutdown, thread: Some(thread), routes, faults: BTreeMap::new() })
     }
 
     /// Delays all packets of each pair by its number of milliseconds, until the emulator stops.
@@ -483,7 +482,7 @@ impl State {
         }
         let now_ns = self.now_ns();
         let incoming = self.lines.iter_mut().filter(|((_, to), _)| *to == node);
-        let release_times: SortedMap<AddressPair, u64> =
+        let release_times: BTreeMap<AddressPair, u64> =
             incoming.map(|(pair, (_, line))| (*pair, line.on_resume(now_ns))).collect();
         let held = std::mem::take(&mut self.held).into_iter().map(|Reverse(mut held)| {
             if let Some(release_ns) = parse_address_pair(&held.packet).and_then(|pair| release_times.get(&pair)) {

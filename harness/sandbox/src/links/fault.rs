@@ -7,7 +7,7 @@
 //! plan. It is healed once the kernel has none of its routing rules, no packets are queued, and
 //! probes are about as fast as before the fault.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -19,7 +19,6 @@ use hearsay_faults::ActionError;
 use hearsay_faults::link::LinkConditions;
 use hearsay_faults::{Disruption, Evidence, Pair};
 use hearsay_plan::Plan;
-use hearsay_support::SortedMap;
 
 use super::accepted::accepted_connections;
 use super::{Emulator, LinkError, Probes, mtu};
@@ -38,7 +37,7 @@ pub struct BadLinks {
     network: Arc<Network>,
     seed: u64,
     /// The active faults, by fault ID.
-    active: SortedMap<String, ActiveImpairment>,
+    active: BTreeMap<String, ActiveImpairment>,
 }
 
 /// An active `links` fault.
@@ -56,7 +55,7 @@ impl BadLinks {
     /// Returns a message with a fix if this machine cannot run the emulator.
     pub fn open(network: Arc<Network>, seed: u64) -> Result<BadLinks, ActionError> {
         let emulator = Emulator::open()?;
-        Ok(BadLinks { emulator, probes: Probes::new(Arc::clone(&network)), network, seed, active: SortedMap::new() })
+        Ok(BadLinks { emulator, probes: Probes::new(Arc::clone(&network)), network, seed, active: BTreeMap::new() })
     }
 
     /// Starts the emulator with the latencies between the plan's zones. The inner error explains why this machine

@@ -3,6 +3,7 @@
 //! Probes pass through the router like the nodes' packets. The harness sends and receives them, so
 //! they also work if a node is down or paused.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::UdpSocket;
 use std::sync::Arc;
@@ -10,7 +11,6 @@ use std::time::{Duration, Instant};
 
 use crate::Network;
 use hearsay_faults::Endpoint;
-use hearsay_support::SortedMap;
 
 /// The maximum number of pairs probed per fault.
 const PAIRS_MAX: usize = 4;
@@ -22,14 +22,14 @@ const TIMEOUT: Duration = Duration::from_millis(100);
 /// Sends probes.
 pub struct Probes {
     network: Arc<Network>,
-    sockets: SortedMap<Endpoint, UdpSocket>,
+    sockets: BTreeMap<Endpoint, UdpSocket>,
     sent: u64,
 }
 
 impl Probes {
     /// Creates a prober for `network`.
     pub fn new(network: Arc<Network>) -> Probes {
-        Probes { network, sockets: SortedMap::new(), sent: 0 }
+        Probes { network, sockets: BTreeMap::new(), sent: 0 }
     }
 
     /// Returns the median one-way latency over a sample of `pairs`, or `None` if no probe arrived.

@@ -8,9 +8,9 @@
 //! forward hook again on their way out. A lookup costs one rule per degraded source, regardless of
 //! the number of pairs.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
-use hearsay_support::{SortedMap, SortedSet};
 use nix::libc::NETLINK_ROUTE;
 use rtnetlink::packet_route::RouteNetlinkMessage as Change;
 use rtnetlink::packet_route::link::LinkAttribute;
@@ -53,9 +53,9 @@ pub(super) struct Routes {
     netlink: Netlink,
     device: u32,
     pub(super) addresses: AddressBook,
-    destinations: SortedMap<Endpoint, SortedSet<Endpoint>>,
+    destinations: BTreeMap<Endpoint, BTreeSet<Endpoint>>,
     /// The number of faults that need each diverted pair.
-    users: SortedMap<(Endpoint, Endpoint), usize>,
+    users: BTreeMap<(Endpoint, Endpoint), usize>,
 }
 
 impl Routes {
@@ -65,8 +65,8 @@ impl Routes {
             netlink: Netlink::open(NETLINK_ROUTE)?,
             device,
             addresses: AddressBook::default(),
-            destinations: SortedMap::new(),
-            users: SortedMap::new(),
+            destinations: BTreeMap::new(),
+            users: BTreeMap::new(),
         })
     }
 
@@ -144,7 +144,7 @@ impl Routes {
         let seen = self.netlink.dump(
             GET_RULES,
             |m| m.fixed(&[FAMILY_IPV4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]),
-            |seen: &mut SortedSet<u32>, body| {
+            |seen: &mut BTreeSet<u32>, body| {
                 let attributes = body.get(RULE_HEADER_BYTES..).unwrap_or(&[]);
                 let number = |kind| {
                     attribute(attributes, kind).and_then(|value| value.try_into().ok()).map_or(0, u32::from_ne_bytes)

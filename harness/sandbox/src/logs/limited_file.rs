@@ -4,6 +4,7 @@
 //! write. Of the rest, the tail and the passages around crash messages stay in memory, and are
 //! appended when the log is closed.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Write};
 use std::ops::Range;
@@ -11,7 +12,6 @@ use std::os::unix::fs::FileExt;
 
 use hearsay_engine::facts::{CRASH_MARKERS, FATAL_WORDS};
 use hearsay_engine::store::log_times::OMISSION_NOTICE;
-use hearsay_support::{OrderBy, SortedMap};
 use memchr::{memmem, memrchr};
 
 /// The size of the head of a log.
@@ -32,7 +32,7 @@ pub(super) struct LimitedFile {
     tail_start: u64,
     tail: Vec<u8>,
     /// The first and the last passage of each marker. A frequent marker cannot displace a rare one.
-    passages: SortedMap<String, [Passage; 2]>,
+    passages: BTreeMap<String, [Passage; 2]>,
     error: Option<io::Error>,
 }
 
@@ -40,7 +40,7 @@ impl LimitedFile {
     /// Continues a file, which must be open for appending unless it is only read.
     pub(super) fn new(file: File, head_bytes_max: u64) -> io::Result<LimitedFile> {
         let head_end = file.metadata()?.len();
-        let passages = SortedMap::new();
+        let passages = BTreeMap::new();
         Ok(LimitedFile {
             file,
             head_bytes_max,
@@ -168,7 +168,7 @@ impl LimitedFile {
     fn kept_parts(&self, range: &Range<u64>) -> Vec<(String, u64, &[u8])> {
         let passages = self.passages.values().flatten().map(|(start, bytes)| (*start, bytes));
         let mut parts: Vec<_> = passages.chain([(self.tail_start, &self.tail)]).collect();
-        parts.order_by_key(|(start, _)| *start);
+        parts.sort_by_key(|(start, _)| *start);
 
         let mut output = Vec::new();
         let mut next = self.head_end.max(range.start);

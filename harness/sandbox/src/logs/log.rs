@@ -1,5 +1,6 @@
 //! One open log: its pipe, and the steps from that pipe to the file.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, PipeReader, PipeWriter, Read};
 use std::ops::Range;
@@ -10,7 +11,6 @@ use std::time::Instant;
 
 use hearsay_engine::store::log_times::ProcessEvent;
 use hearsay_plan::subject::Password;
-use hearsay_support::SortedMap;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
 use super::gate::{Gate, PendingWrite};
@@ -37,7 +37,7 @@ pub(crate) struct Log {
 }
 
 struct State {
-    followers: SortedMap<&'static str, Follower>,
+    followers: BTreeMap<&'static str, Follower>,
     redactor: Redactor,
     file: LimitedFile,
     times: Times,
@@ -56,7 +56,7 @@ impl Log {
 
         let redactor = Redactor::new(&Password::all_in_use());
         let times = Times::open(path);
-        let state = State { followers: SortedMap::new(), redactor, file, times, is_within_line: false, events: None };
+        let state = State { followers: BTreeMap::new(), redactor, file, times, is_within_line: false, events: None };
         Ok(Log { reader, writer, state: Mutex::new(state), gate: OnceLock::new(), on_write: OnceLock::new() })
     }
 

@@ -7,10 +7,10 @@
 //! A node would compete with its own threads on a machine of its own too, so that part of a wait
 //! does not count. Competition between nodes counts.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 
-use hearsay_support::SortedMap;
 use procfs::process::{Process, all_processes};
 
 /// A thread is starved if it waited during this share of an interval.
@@ -31,11 +31,11 @@ struct Times {
 }
 
 /// The totals of all threads. It is empty if the kernel does not record them.
-pub(super) struct Snapshot(SortedMap<ThreadId, Times>);
+pub(super) struct Snapshot(BTreeMap<ThreadId, Times>);
 
 impl Snapshot {
     pub(super) fn take() -> Snapshot {
-        let mut threads = SortedMap::new();
+        let mut threads = BTreeMap::new();
         for process in all_processes().into_iter().flatten().flatten() {
             for task in process.tasks().into_iter().flatten().flatten() {
                 if let Ok(times) = task.schedstat() {
@@ -58,8 +58,8 @@ impl Snapshot {
         }
 
         // Each node has its own network namespace.
-        let mut namespaces = SortedMap::new();
-        let mut nodes: SortedMap<_, Vec<_>> = SortedMap::new();
+        let mut namespaces = BTreeMap::new();
+        let mut nodes: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (id, times) in increases {
             let namespace = namespaces.entry(id.0).or_insert_with(|| network_namespace(id.0));
             nodes.entry(namespace.clone()).or_default().push((id, times));

@@ -1,5 +1,6 @@
 //! Records the circumstances of a node's exit that its exit status does not show.
 
+use std::collections::BTreeMap;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::sync::atomic::Ordering;
@@ -7,7 +8,6 @@ use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_engine::facts::Exit;
-use hearsay_support::SortedMap;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
@@ -28,7 +28,7 @@ pub(super) struct Circumstances {
     /// The most recent exit, if it was a crash.
     pub(super) crash: Option<(NodeDied, Exit)>,
     /// The unexpected exits, by process ID.
-    pub(super) unexpected: SortedMap<u32, Exit>,
+    pub(super) unexpected: BTreeMap<u32, Exit>,
     /// The timeout after which a fault killed the node during a graceful shutdown, and the time of the first kill.
     pub(super) killed_after: Option<(Duration, Instant)>,
     /// Whether the node may exit only because it is being removed from its cluster.

@@ -1,12 +1,12 @@
 //! Adds exits, restarts, failed launches, forced kills, failed sidecars and ineffective syncs to a run's results.
 
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 use hearsay_core::NodeId;
 use hearsay_engine::facts::{CrashLog, Exit, Facts, Incident};
 use hearsay_engine::report::ProblemKind;
 use hearsay_engine::{Fact, RunOutcome};
-use hearsay_support::SortedSet;
 
 use super::{NodeDied, Nodes};
 use crate::overload::nanoseconds;
@@ -66,7 +66,7 @@ pub(crate) fn record_problems(nodes: &Nodes, load_began: Option<Instant>, facts:
     }
 
     // A sidecar that fails after every restart is reported once per node.
-    let mut reported = SortedSet::new();
+    let mut reported = BTreeSet::new();
     for failure in nodes.sidecar_failures() {
         if !reported.insert((failure.node, failure.name.clone(), failure.is_allowed)) {
             continue;

@@ -14,6 +14,7 @@
 //! - No policy covers a fatal signal or a program that could not be launched.
 //! - Every covered exit is counted for the report.
 
+use std::collections::BTreeMap;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
@@ -21,7 +22,6 @@ use hearsay_core::NodeId;
 use hearsay_engine::facts::Exit;
 use hearsay_plan::Subject;
 use hearsay_plan::subject::{Ready, RestartPolicy};
-use hearsay_support::SortedMap;
 use nix::sys::signal::Signal;
 
 use super::{NodeDied, Nodes, ProcessError, Slot, Standing};
@@ -65,7 +65,7 @@ pub(super) struct Supervisor {
     /// The signal with which the harness ended the current process.
     held_by: Option<Signal>,
     restarts: u64,
-    statuses: SortedMap<String, u64>,
+    statuses: BTreeMap<String, u64>,
     last_exit: Option<(NodeDied, Exit)>,
     /// The first exit whose cause is in doubt.
     doubt: Option<String>,
@@ -161,7 +161,7 @@ impl Supervisor {
 }
 
 /// Returns whether a node of another role has exited in this stage, which may have caused an exit of `node`.
-pub(super) fn follows_other_role(slots: &SortedMap<NodeId, Slot>, node: NodeId) -> bool {
+pub(super) fn follows_other_role(slots: &BTreeMap<NodeId, Slot>, node: NodeId) -> bool {
     let Some(own) = &slots[&node].supervisor else { return false };
     slots.values().flat_map(|slot| &slot.supervisor).any(|other| other.role != own.role && other.exits_in_stage > 0)
 }
@@ -195,7 +195,7 @@ impl Nodes {
                 is_waiting: false,
                 held_by: None,
                 restarts: 0,
-                statuses: SortedMap::new(),
+                statuses: BTreeMap::new(),
                 last_exit: None,
                 doubt: None,
                 refusal: None,

@@ -18,7 +18,6 @@ use hearsay_core::{
     ClientRequest, ClientResponse, Event as NodeEvent, Input, Key, Link, NodeId, PeerMessage, RequestId, Version,
     WriteBatch, stored_key, stored_version,
 };
-use hearsay_support::SortedSet;
 
 use crate::connection::Frame;
 use crate::disk::{CrashLoss, Ticket};
@@ -222,13 +221,13 @@ pub struct Trace {
     start: u64,
     step: Step,
     /// The coordinator operations on traced keys.
-    operations: SortedSet<(NodeId, OperationId)>,
+    operations: BTreeSet<(NodeId, OperationId)>,
     /// The client requests on traced keys.
-    requests: SortedSet<(NodeId, RequestId)>,
+    requests: BTreeSet<(NodeId, RequestId)>,
     /// The unsynced batches that contain a traced key.
     unsynced: BTreeSet<(NodeId, Ticket)>,
     /// The messages, requests and responses that concern traced keys.
-    followed: SortedSet<MessageRef>,
+    followed: BTreeSet<MessageRef>,
 }
 
 impl Trace {
@@ -240,10 +239,10 @@ impl Trace {
             left_out: 0,
             start: 0,
             step: Step { time: 0, node: NodeId(0), number: 0, silent_deadline: false },
-            operations: SortedSet::new(),
-            requests: SortedSet::new(),
+            operations: BTreeSet::new(),
+            requests: BTreeSet::new(),
             unsynced: BTreeSet::new(),
-            followed: SortedSet::new(),
+            followed: BTreeSet::new(),
         }
     }
 

@@ -22,7 +22,6 @@ use futures::future::{Either, select};
 use hearsay_checkers::FinalState;
 use hearsay_core::{ClientRequest, NodeId};
 use hearsay_faults::ActionError;
-use hearsay_support::SortedMap;
 
 use crate::connection::{ConnectionId, Party, Side};
 use crate::observe::inspector::inspect;
@@ -86,9 +85,9 @@ pub(crate) struct State {
     /// The wakers of futures that wait for a time, by wait ID.
     timers: BTreeMap<u64, Waker>,
     /// The wakers of futures that wait for a condition, by wait ID.
-    conditions: SortedMap<u64, (Condition, Waker)>,
+    conditions: BTreeMap<u64, (Condition, Waker)>,
     /// The probes in flight. Several recovery checks may probe the same node at once.
-    probes: SortedMap<ConnectionId, Probe>,
+    probes: BTreeMap<ConnectionId, Probe>,
     /// The next unused wait ID. Each waiting future has its own ID.
     next_wait_id: u64,
 }
@@ -210,8 +209,8 @@ impl<'a> Simulation<'a> {
             observations: Vec::new(),
 
             timers: BTreeMap::new(),
-            conditions: SortedMap::new(),
-            probes: SortedMap::new(),
+            conditions: BTreeMap::new(),
+            probes: BTreeMap::new(),
             next_wait_id: 0,
         };
         Simulation {

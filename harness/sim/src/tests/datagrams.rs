@@ -1,7 +1,8 @@
 //! Tests of datagrams, of long frames that are sent in parts, and of time-keyed randomness.
 
+use std::collections::BTreeMap;
+
 use hearsay_core::{Lane, PeerMessage};
-use hearsay_support::{OrderBy, SortedMap};
 
 use super::links::{NUMBERS, received, send};
 use super::*;
@@ -130,10 +131,10 @@ fn removing_an_operation_leaves_the_timing_of_most_others_unchanged() {
         operations.map(|operation| ((operation.invoked, operation.key), operation.completed)).collect::<Vec<_>>()
     };
     let original = ended(&plan);
-    plan.operations.order_by_key(|operation| operation.at_ms);
+    plan.operations.sort_by_key(|operation| operation.at_ms);
     let removed = plan.operations.remove(plan.operations.len() / 8);
-    plan.operations.order_by_key(|operation| (operation.client, operation.at_ms));
-    let without: SortedMap<_, _> = ended(&plan).into_iter().collect();
+    plan.operations.sort_by_key(|operation| (operation.client, operation.at_ms));
+    let without: BTreeMap<_, _> = ended(&plan).into_iter().collect();
     let later: Vec<_> = original.into_iter().filter(|((at, _), _)| *at > removed.at_ms * MILLISECOND).collect();
     let same = later.iter().filter(|(begun, ended)| without.get(begun) == Some(ended)).count();
     assert!(later.len() > 2_000, "{}", later.len());

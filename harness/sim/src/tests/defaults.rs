@@ -4,7 +4,6 @@ use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
 use hearsay_plan::{Fault, Plan, campaign, make_plan};
 use hearsay_report::render;
-use hearsay_support::OrderBy;
 
 use crate::{Settings, simulate};
 
@@ -61,7 +60,7 @@ fn a_replaced_node_that_returns_exits() {
 #[test]
 fn a_node_retires_right_after_its_restart() {
     let mut plan = plan("nodes: 4", REGISTER, (4, "kinds: [crash: {nodes: all, for: 1s}, retire: {for: 1s}]"), 1);
-    plan.faults.order_by_key(|planned| matches!(planned.fault, Fault::Retire { .. }));
+    plan.faults.sort_by_key(|planned| matches!(planned.fault, Fault::Retire { .. }));
     let [crash, retire] = &mut plan.faults[..] else { panic!("{:?}", plan.faults) };
     let Fault::Retire { node, .. } = retire.fault else { panic!("{retire:?}") };
     let Fault::Crash { nodes, .. } = &mut crash.fault else { panic!("{crash:?}") };

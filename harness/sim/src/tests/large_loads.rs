@@ -1,6 +1,6 @@
 //! Tests of the load on a large cluster: routing, sessions and final reads.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::{Case, Operation};
 use hearsay_core::Key;
@@ -9,7 +9,6 @@ use hearsay_engine::final_reads::PHASE;
 use hearsay_engine::load::Load;
 use hearsay_plan::{Plan, topology_at_end};
 use hearsay_report::render;
-use hearsay_support::SortedSet;
 
 use super::defaults::plan;
 use crate::{Settings, simulate};
@@ -56,7 +55,7 @@ fn the_last_writes_of_a_partition_go_through_a_few_outsiders() {
     let coordinators = |from_ms: u64| {
         let during = plan.operations.iter().filter(|operation| (from_ms..from_ms + 1_000).contains(&operation.at_ms));
         let writes = during.filter(|operation| matches!(operation.action, hearsay_workloads::Action::Write { .. }));
-        writes.map(|write| write.node).collect::<SortedSet<_>>().len()
+        writes.map(|write| write.node).collect::<BTreeSet<_>>().len()
     };
     assert!((1..=3).contains(&coordinators(end_ms - 1_000)));
     assert!(coordinators(end_ms - 2_000) > 20);
@@ -109,12 +108,12 @@ fn final_reads_visit_every_replica_of_the_changed_keys_and_little_else() {
     let (case, _) = run(&plan);
     let from = case.phases.iter().find(|phase| phase.name == PHASE).unwrap().from;
     let reads = case.history.operations.iter().filter(|read| read.invoked >= from && read.acknowledged().is_some());
-    let mut reads: SortedSet<_> = reads.map(|read| (&read.key, read.node.clone().unwrap())).collect();
+    let mut reads: BTreeSet<_> = reads.map(|read| (&read.key, read.node.clone().unwrap())).collect();
 
     let topology = topology_at_end(&plan);
     let changes =
         case.history.operations.iter().filter(|operation| !operation.f.is_read() || operation.acknowledged().is_none());
-    for name in changes.map(|change| &change.key).collect::<SortedSet<_>>() {
+    for name in changes.map(|change| &change.key).collect::<BTreeSet<_>>() {
         for replica in topology.natural().replicas(&key(name)) {
             assert!(reads.remove(&(name, replica.to_string())), "{name} was not read through {replica}");
         }

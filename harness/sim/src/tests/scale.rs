@@ -1,7 +1,8 @@
 //! Tests of large clusters. The cost of a node must not depend on the size of the cluster.
 
+use std::collections::BTreeSet;
+
 use hearsay_core::{ClientResponse, Key, Level};
-use hearsay_support::SortedSet;
 
 use super::*;
 use crate::simulate;
@@ -55,7 +56,7 @@ fn read(world: &mut World, keys: u64) -> usize {
 fn an_idle_node_costs_the_same_in_a_cluster_of_ten_times_the_size() {
     let [small, big] = [60, 600].map(|nodes| {
         let mut world = large(nodes);
-        let neighbours: SortedSet<usize> =
+        let neighbours: BTreeSet<usize> =
             (1..=nodes).map(|node| world.cluster.ring().neighbours(n(node)).len()).collect();
         for node in 1..=nodes {
             let expected = world.cluster.ring().neighbours(n(node)).len();

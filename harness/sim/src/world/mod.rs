@@ -31,7 +31,6 @@ use hearsay_core::{
 };
 use hearsay_faults::ActionError;
 use hearsay_plan::Zones;
-use hearsay_support::SortedMap;
 
 use crate::connection::{ConnectionId, Frame, Packet, Party, Side};
 use crate::observe::inspector::{SharedInspector, inspect};
@@ -116,7 +115,7 @@ pub(crate) struct World {
     died: Option<(NodeId, String)>,
     /// The requests from [`World::begin_direct_request`] whose responses have not been collected.
     /// The value is `None` until the response arrives.
-    direct_requests: SortedMap<(NodeId, RequestId), Option<ClientResponse>>,
+    direct_requests: BTreeMap<(NodeId, RequestId), Option<ClientResponse>>,
     /// The coverage counts of processes that have exited.
     pub(crate) marks: CoverageCounts,
 }
@@ -183,7 +182,7 @@ impl World {
             log: Vec::new(),
             log_lines_omitted: 0,
             died: None,
-            direct_requests: SortedMap::new(),
+            direct_requests: BTreeMap::new(),
             marks: CoverageCounts::default(),
         })
     }

@@ -244,11 +244,13 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
     progress.follow(input.progress());
 
     let promised = input.test_settings.models_to_request();
-    let mut request = Request::default();
-    request.models = if args.model.is_empty() { &promised } else { &args.model };
-    request.needs_case = needs_complete_history(args);
-    request.wants_linearizations = args.json;
-    request.accepts_unknown = args.models.memory.is_some();
+    let mut request = Request {
+        models: if args.model.is_empty() { &promised } else { &args.model },
+        needs_case: needs_complete_history(args),
+        wants_linearizations: args.json,
+        accepts_unknown: args.models.memory.is_some(),
+        ..Request::default()
+    };
     let mut loaded = check_or_load(args, &input, &request)?;
     if let Some(Checked { mut verdicts, mut lattice, linearizations, .. }) = loaded.checked {
         let files = Files { input: &input, format: loaded.format };

@@ -151,9 +151,7 @@ fn withdraw(verdict: &Verdict, reason: &Unusable) -> Verdict {
 
 fn is_linearizable(args: &CheckArgs, input: &Input) -> bool {
     let models = [REAL_TIME_MODELS[0].to_owned()];
-    let mut request = Request::default();
-    request.models = &models;
-    request.accepts_unknown = true;
+    let request = Request { models: &models, accepts_unknown: true, ..Request::default() };
     let Ok(routed) = input.check_or_load(&request, args.known.as_deref(), &|| args.models.options()) else {
         return false;
     };
@@ -203,8 +201,7 @@ fn verdicts_of_copy(
         return Ok(Vec::new());
     }
 
-    let mut request = Request::default();
-    request.needs_case = true;
+    let request = Request { needs_case: true, ..Request::default() };
     let loaded = files.input.check_or_load(&request, args.known.as_deref(), &|| args.models.options());
     let mut case = loaded.map_err(|_| Unusable::Detached)?.case;
     if traces.has_siblings && case.history.operations.is_empty() {
@@ -216,9 +213,7 @@ fn verdicts_of_copy(
         let mut options = args.models.options();
         options.siblings |= traces.has_siblings;
         options.real_time_writes &= !traces.has_siblings;
-        let mut semantics = Semantics::default();
-        semantics.sessions = sessions;
-        semantics.real_time_writes = options.real_time_writes;
+        let semantics = Semantics { sessions, real_time_writes: options.real_time_writes, ..Semantics::default() };
         judge_with_semantics(&case, &verdict.checker, &options, &semantics).unwrap_or_else(|_| verdict.clone())
     };
 

@@ -1,6 +1,6 @@
 //! Creates the clients of a run, and holds the state that they share.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -13,7 +13,6 @@ use hearsay_engine::recovery_limit;
 use hearsay_plan::subject::{Client, TransactionShapes};
 use hearsay_plan::{Plan, PlannedOperation};
 use hearsay_sandbox::recorder::Line;
-use hearsay_support::SortedMap;
 use hearsay_workloads::{Action, DataType, WorkloadSpec};
 
 use super::deletes;
@@ -192,7 +191,7 @@ fn drain_time(plan: &Plan) -> Duration {
     if plan.workload.data_type() != Some(DataType::Queue) {
         return Duration::ZERO;
     }
-    let mut enqueues: SortedMap<&str, u32> = SortedMap::new();
+    let mut enqueues: BTreeMap<&str, u32> = BTreeMap::new();
     for action in plan.actions().filter(|action| matches!(action, Action::Write { .. })) {
         *enqueues.entry(action.key()).or_default() += 1;
     }

@@ -4,6 +4,7 @@
 //! is passed to exactly one connection, once. If no connection can be opened, the request fails,
 //! because it was never sent.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::future::Future;
 use std::net::Ipv4Addr;
@@ -13,7 +14,6 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_checkers::record::Refusal;
 use hearsay_core::NodeId;
-use hearsay_support::SortedMap;
 use serde_json::Value;
 
 use super::Session;
@@ -50,12 +50,12 @@ pub(super) trait Connection: Sized + Send + 'static {
 pub(super) struct Connections<C> {
     endpoints: Endpoints,
     /// Each connection with the address that it was opened to. A driver may reconnect there by itself.
-    open: SortedMap<NodeId, (Ipv4Addr, C)>,
+    open: BTreeMap<NodeId, (Ipv4Addr, C)>,
 }
 
 impl<C: Connection> Connections<C> {
     pub(super) fn session(endpoints: Endpoints) -> Box<dyn Session> {
-        Box::new(Connections::<C> { endpoints, open: SortedMap::new() })
+        Box::new(Connections::<C> { endpoints, open: BTreeMap::new() })
     }
 
     async fn answer(&mut self, node: NodeId, request: &Request) -> Answer {

@@ -9,10 +9,10 @@
 //! a request: a request in flight ends with a connection error, which is indeterminate. Only its
 //! lock recipes retry, and this client does not use them.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_support::SortedSet;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use zookeeper_client::{Acls, Client, CreateMode, Error, SessionState};
@@ -39,7 +39,7 @@ pub(super) struct ZooKeeper {
     client: Client,
     endpoints: Endpoints,
     /// The paths of the locks that this session has acquired and not started to release.
-    locks: SortedSet<String>,
+    locks: BTreeSet<String>,
 }
 
 impl Connection for ZooKeeper {
@@ -62,7 +62,7 @@ impl Connection for ZooKeeper {
             })
         };
         let client = endpoints.connect_driver(connecting).await?;
-        Ok(ZooKeeper { client, endpoints: endpoints.clone(), locks: SortedSet::new() })
+        Ok(ZooKeeper { client, endpoints: endpoints.clone(), locks: BTreeSet::new() })
     }
 
     fn is_closed(&self) -> bool {

@@ -3,14 +3,15 @@
 //! Plans, histories and reports always identify a node by its [`NodeId`], from `n1` up. A subject
 //! can give the nodes other names for use in messages, such as Maelstrom's `n0` to `n4`.
 
+use std::collections::BTreeMap;
+
 use hearsay_core::NodeId;
-use hearsay_support::SortedMap;
 
 /// The mapping between node IDs and the names in messages.
 #[derive(Clone, Debug)]
 pub(super) struct NodeNames {
-    names: SortedMap<NodeId, String>,
-    ids: SortedMap<String, NodeId>,
+    names: BTreeMap<NodeId, String>,
+    ids: BTreeMap<String, NodeId>,
 }
 
 impl NodeNames {

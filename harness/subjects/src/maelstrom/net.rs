@@ -16,7 +16,6 @@ use hearsay_faults::Endpoint;
 use hearsay_plan::subject::{LatencyDistribution, MaelstromNetwork};
 use hearsay_sandbox::addresses;
 use hearsay_sandbox::firewall::AddressPair;
-use hearsay_support::SortedMap;
 use hearsay_workloads::stream;
 use rand::{Rng, RngExt};
 use serde_json::{Value, json};
@@ -39,13 +38,13 @@ pub(super) struct Net {
     settings: MaelstromNetwork,
     random: Box<dyn Rng + Send>,
     pub(super) names: NodeNames,
-    running: SortedMap<NodeId, RunningNode>,
+    running: BTreeMap<NodeId, RunningNode>,
     services: Services,
     /// The last `msg_id` of each client. Every client counts from 1, as in Maelstrom, so a node
     /// cannot rely on a `msg_id` being globally unique.
-    last_msg_ids: SortedMap<String, u64>,
+    last_msg_ids: BTreeMap<String, u64>,
     /// The requests that await a reply, by client and `msg_id`.
-    pending: SortedMap<(String, u64), PendingRequest>,
+    pending: BTreeMap<(String, u64), PendingRequest>,
     /// The delayed messages, by arrival time and sequence number.
     in_flight: BTreeMap<(Instant, u64), Message>,
     /// The last sequence number that was given to a message or an incarnation.
@@ -78,10 +77,10 @@ impl Net {
             settings,
             random: Box::new(stream(seed, "maelstrom", 0)),
             names,
-            running: SortedMap::new(),
+            running: BTreeMap::new(),
             services: Services::default(),
-            last_msg_ids: SortedMap::new(),
-            pending: SortedMap::new(),
+            last_msg_ids: BTreeMap::new(),
+            pending: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             sequence: 0,
             blocked: BTreeSet::new(),

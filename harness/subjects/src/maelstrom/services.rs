@@ -5,9 +5,8 @@
 //! assume more. `seq-kv` replies from any recent state that is not older than the last state that
 //! the client saw. `lww-kv` replies from a random replica, and its replicas merge at random times.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
-use hearsay_support::SortedMap;
 use rand::{Rng, RngExt};
 use serde_json::{Map, Value, json};
 
@@ -101,7 +100,7 @@ struct Sequential {
     /// The index of the newest state, counted from the start of the run.
     newest: u64,
     /// The index of the last state that each client observed.
-    seen: SortedMap<String, u64>,
+    seen: BTreeMap<String, u64>,
 }
 
 impl Sequential {
@@ -137,7 +136,7 @@ impl Sequential {
 #[derive(Clone, Debug, Default)]
 struct LastWriteWins {
     clock: u64,
-    values: SortedMap<String, (u64, Value)>,
+    values: BTreeMap<String, (u64, Value)>,
 }
 
 impl LastWriteWins {

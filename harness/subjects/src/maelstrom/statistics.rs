@@ -1,6 +1,6 @@
 //! Message counts and protocol errors, for the report.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use super::message::Message;
 
@@ -28,7 +28,7 @@ pub(super) struct Statistics {
     /// Advice on how to fix a protocol error.
     pub(super) help: Option<String>,
     /// The kinds of invalid output that already have a note.
-    reported: SortedSet<String>,
+    reported: BTreeSet<String>,
     output_notes: Vec<String>,
 }
 

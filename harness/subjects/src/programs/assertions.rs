@@ -14,7 +14,6 @@ use std::time::Instant;
 
 use hearsay_engine::facts::Assertions;
 use hearsay_plan::Plan;
-use hearsay_support::SortedMap;
 use hearsay_workloads::ASSERTIONS;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, WatchDescriptor};
@@ -44,7 +43,7 @@ pub(crate) struct AssertionFiles {
 struct State {
     sources: BTreeMap<WatchDescriptor, String>,
     /// The number of bytes that were read from each file.
-    offsets: SortedMap<PathBuf, u64>,
+    offsets: BTreeMap<PathBuf, u64>,
     starts: u64,
     renames: usize,
     load_began: Option<Instant>,

@@ -14,9 +14,7 @@
 //! The rules are checked separately in O(n log n). They can miss a violation that shows only in the
 //! order of several deletes that overlap the same writes.
 
-use std::collections::BTreeSet;
-
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Change, Changes, NEVER, Violation};
 use crate::checker::per_key::operation_label;
@@ -42,7 +40,7 @@ struct View<'o, 'r> {
 #[derive(Default)]
 pub(super) struct Sightings<'o, 'r> {
     /// The views of the processes whose last event was a delete.
-    open: SortedMap<ProcessId, View<'o, 'r>>,
+    open: BTreeMap<ProcessId, View<'o, 'r>>,
     /// The views that ended with a write.
     closed: Vec<View<'o, 'r>>,
     /// The final watches after which the last event of their process was a delete.
@@ -57,7 +55,7 @@ enum Place {
 }
 
 /// For each gap, the first watch that delivered each of its events.
-type Gaps<'o, 'r> = SortedMap<Place, Vec<Operation<'o, 'r>>>;
+type Gaps<'o, 'r> = BTreeMap<Place, Vec<Operation<'o, 'r>>>;
 
 /// An event of a run, with the positions between which it must have happened.
 struct Event<'o, 'r> {
@@ -104,7 +102,7 @@ impl<'o, 'r> Sightings<'o, 'r> {
             return disagreements;
         }
 
-        deletes.order_by_key(|delete| delete.began);
+        deletes.sort_by_key(|delete| delete.began);
         let runs = bounded_runs(changes, &gaps);
 
         let mut violations = find_missed(changes, &runs, &deletes);
@@ -116,7 +114,7 @@ impl<'o, 'r> Sightings<'o, 'r> {
 
     /// Merges the views of each gap, and returns the disagreements between them.
     fn merge_views(&self, changes: &Changes<'o, 'r>) -> (Gaps<'o, 'r>, Vec<Violation<'o, 'r>>) {
-        let mut views: SortedMap<Place, Vec<&View<'o, 'r>>> = SortedMap::new();
+        let mut views: BTreeMap<Place, Vec<&View<'o, 'r>>> = BTreeMap::new();
         for view in self.closed.iter().chain(self.open.values()) {
             let after = view.after.or_else(|| Some(changes.all[view.before? as usize].previous?.other));
             if let Some(place) = after.map(Place::After).or(view.before.map(Place::Before)) {
@@ -190,7 +188,7 @@ struct WritesByStart<'c, 'o, 'r>(Vec<(u32, &'c Change<'o, 'r>)>);
 impl<'c, 'o, 'r> WritesByStart<'c, 'o, 'r> {
     fn of(changes: &'c Changes<'o, 'r>) -> Self {
         let mut starts: Vec<_> = changes.all.iter().map(|change| (change.began, change)).collect();
-        starts.order_by_key(|(began, _)| *began);
+        starts.sort_by_key(|(began, _)| *began);
         for at in (1..starts.len()).rev() {
             starts[at - 1].1 = std::cmp::min_by_key(starts[at - 1].1, starts[at].1, |change| change.ended);
         }
@@ -281,7 +279,7 @@ fn find_unexpected<'o, 'r>(
 ) -> Vec<Violation<'o, 'r>> {
     let unmatched = |includes: &dyn Fn(Place) -> bool| {
         let mut events: Vec<_> = runs.iter().flatten().collect();
-        events.order_by_key(|event| event.latest);
+        events.sort_by_key(|event| event.latest);
 
         // The matching is maximal if each event takes the suitable delete that ends first.
         let mut waiting = deletes.iter().enumerate().peekable();

@@ -4,7 +4,7 @@
 //! withheld. The events then look complete, and only the timeouts show the fault. A timeout cannot
 //! prove that an event would never have arrived, so the verdict becomes unknown, not violated.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::is_watch;
 use crate::checker::case::Case;
@@ -83,11 +83,11 @@ fn is_outside_faults(case: &Case, from: u64, to: u64) -> bool {
 
 /// For each node, the sorted start times of its successful operations. Each comes with the earliest
 /// end of an operation that began then or later.
-struct Served<'r>(SortedMap<Option<&'r str>, Vec<(u64, u64)>>);
+struct Served<'r>(BTreeMap<Option<&'r str>, Vec<(u64, u64)>>);
 
 impl<'r> Served<'r> {
     fn of(operations: &[RecordedOperation<'r>]) -> Served<'r> {
-        let mut nodes: SortedMap<_, Vec<(u64, u64)>> = SortedMap::new();
+        let mut nodes: BTreeMap<_, Vec<(u64, u64)>> = BTreeMap::new();
         for operation in operations.iter().filter(|operation| operation.is_ok()) {
             let times = operation.invoked_at().zip(operation.ended_at());
             nodes.entry(operation.invocation.node.as_deref()).or_default().extend(times);

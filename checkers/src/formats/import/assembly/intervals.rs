@@ -3,8 +3,6 @@
 //! Only times order such operations. The order of the rows means nothing, so operations with equal
 //! times overlap.
 
-use hearsay_support::OrderBy;
-
 use super::sort::{Event, permute, resolve_ties};
 use crate::history::event::EventType;
 use crate::history::recording::clients::ProcessNumbers;
@@ -37,7 +35,7 @@ impl Interval {
 /// Also returns whether the order of some events with equal times had to be chosen arbitrarily.
 pub(crate) fn schedule(intervals: &mut [Interval]) -> (Vec<u32>, bool) {
     let mut sorted: Vec<u32> = (0..intervals.len() as u32).collect();
-    sorted.order_by_pair(|at| (intervals[*at as usize].start, intervals[*at as usize].end));
+    sorted.sort_by_cached_key(|at| (intervals[*at as usize].start, intervals[*at as usize].end));
 
     // A client may give up on an operation and log that only after it has started the next one.
     let processes = intervals.iter().filter_map(|interval| interval.process).max().map_or(0, |last| last + 1);

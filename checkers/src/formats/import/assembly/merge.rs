@@ -1,8 +1,7 @@
 //! Distinguishes the clients of a history that consists of several files.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
-
-use hearsay_support::SortedMap;
 
 use crate::history::recording::clients::is_nemesis;
 use crate::history::recording::datum::Text;
@@ -19,10 +18,10 @@ type Activity = (Option<u64>, Option<u64>);
 /// only if the files look like consecutive parts of one log.
 pub(crate) fn separate_clients(records: &mut [Record], files: &[(&str, Range<usize>)]) -> Option<String> {
     let is_client = |process: &Process| !matches!(process, Process::Named(name) if is_nemesis(name));
-    let mut activities: SortedMap<&Process, Vec<Activity>> = SortedMap::new();
+    let mut activities: BTreeMap<&Process, Vec<Activity>> = BTreeMap::new();
     let mut has_one_process_each = true;
     for (_, range) in files {
-        let mut of_file: SortedMap<&Process, Activity> = SortedMap::new();
+        let mut of_file: BTreeMap<&Process, Activity> = BTreeMap::new();
         for record in records[range.clone()].iter().filter(|record| is_client(&record.process)) {
             let (first, last) = of_file.entry(&record.process).or_insert((record.time, record.time));
             *first = record.time.min(*first);
@@ -44,7 +43,7 @@ pub(crate) fn separate_clients(records: &mut [Record], files: &[(&str, Range<usi
     }
 
     for (file, range) in files {
-        let mut names: SortedMap<Process, Text> = SortedMap::new();
+        let mut names: BTreeMap<Process, Text> = BTreeMap::new();
         for record in records[range.clone()].iter_mut().filter(|record| is_client(&record.process)) {
             if collides || record.process == Process::Unnamed {
                 let name = names.entry(record.process.clone()).or_insert_with(|| match &record.process {

@@ -10,10 +10,8 @@
 //! processes with equal times, invocations come first, so the operations overlap. If the order
 //! between processes cannot be determined, [`Recording::no_real_time`] is set.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
-
-use hearsay_support::{OrderBy, SortedMap};
 
 use crate::formats::import::fields::time::date;
 use crate::history::event::EventType;
@@ -267,7 +265,7 @@ const GROUPED_NOTE: &str = "The records are grouped by process and have neither 
 #[derive(Debug, Default)]
 pub(crate) struct ClientGrouping {
     /// The number of records of each client so far.
-    seen: SortedMap<Process, u64>,
+    seen: BTreeMap<Process, u64>,
     last: Option<(Process, u64)>,
     /// The number of clients with at least two operations.
     busy_clients: u64,
@@ -406,7 +404,7 @@ pub(super) fn resolve_ties(order: &mut [(u64, u32)], event: &dyn Fn(u32) -> Even
 /// some operations that may overlap still do not.
 fn invocations_first(event: &dyn Fn(u32) -> Event, same: &mut [(u64, u32)]) -> bool {
     let time = same[0].0;
-    let mut waiting: SortedMap<(Option<u32>, u32), VecDeque<u32>> = SortedMap::new();
+    let mut waiting: BTreeMap<(Option<u32>, u32), VecDeque<u32>> = BTreeMap::new();
     for (_, at) in same.iter() {
         let process = event(*at).process;
         // A record without a process is independent of all others.
@@ -415,7 +413,7 @@ fn invocations_first(event: &dyn Fn(u32) -> Event, same: &mut [(u64, u32)]) -> b
     }
     let mut queues: Vec<VecDeque<u32>> = waiting.into_values().collect();
     let is_tied = queues.len() > 1;
-    queues.order_by_number(|queue| queue[0].into());
+    queues.sort_by_cached_key(|queue| queue[0]);
 
     let mut put = same.iter_mut();
     let mut place = |at: u32| *put.next().expect("every record has a position") = (time, at);

@@ -5,9 +5,8 @@
 //! settle the question. If it cannot, the line is doubtful, and a violation that depends on the
 //! line does not count.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
-
-use hearsay_support::SortedSet;
 
 use crate::formats::import::fields::functions::{is_read, returns_value};
 use crate::formats::import::fields::roles::Role;
@@ -114,7 +113,7 @@ fn by_prefix(text: &str, others: impl Iterator<Item = String>) -> Finding {
 /// was cut off.
 pub(crate) fn unexplained_reads(records: &[Record]) -> Vec<usize> {
     let writes = records.iter().filter(|record| record.kind == EventType::Invoke);
-    let written: SortedSet<_> = writes.map(|record| (&record.key, &record.value)).collect();
+    let written: BTreeSet<_> = writes.map(|record| (&record.key, &record.value)).collect();
     let is_unexplained = |record: &Record| {
         record.kind == EventType::Ok
             && is_read(&record.f)

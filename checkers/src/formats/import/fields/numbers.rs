@@ -5,7 +5,7 @@
 //! values are then equal exactly when their texts are equal, whether or not the file quoted them.
 //! [`settle`] makes the exceptions that depend on the complete history.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::functions::{base, is_read, returns_value};
 use super::marks::Mark;
@@ -149,7 +149,7 @@ fn is_result(record: &Record) -> bool {
 ///
 /// `has_result_field` says that results and arguments come from different fields.
 pub(crate) fn settle(records: &mut [Record], has_result_field: bool) -> Vec<String> {
-    let mut names: SortedSet<&str> = SortedSet::new();
+    let mut names: BTreeSet<&str> = BTreeSet::new();
     let mut reads_lists = false;
     let mut has_other_numbers = false;
     for record in records.iter() {
@@ -215,7 +215,7 @@ fn is_uniform<'r>(column: impl Iterator<Item = &'r Datum>) -> bool {
 fn two_spellings(records: &[Record], role: &str, get: fn(&Record) -> Option<&Datum>) -> Option<String> {
     let numbers =
         || records.iter().filter_map(|record| Some((record.line, get(record).filter(|value| is_number(value))?)));
-    let mut unusual: SortedMap<Decimal, (u32, &Datum)> = SortedMap::new();
+    let mut unusual: BTreeMap<Decimal, (u32, &Datum)> = BTreeMap::new();
     for (line, value) in numbers().filter(|(_, value)| !matches!(value, Datum::Int(_))) {
         if let Some(number) = decimal(&value.to_string()) {
             unusual.entry(number).or_insert((line, value));

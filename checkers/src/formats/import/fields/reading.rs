@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use hearsay_support::SortedMap;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use thiserror::Error;
@@ -41,9 +40,9 @@ pub struct Reading {
     /// The standard functions that each name in the file may stand for.
     pub(crate) functions: BTreeMap<String, Vec<String>>,
     /// The meanings of errors and statuses. In a key, `*` matches any text.
-    pub(crate) errors: SortedMap<String, Vec<ErrorMeaning>>,
+    pub(crate) errors: BTreeMap<String, Vec<ErrorMeaning>>,
     /// The contents of each field that has no role.
-    pub(crate) contents: SortedMap<String, Vec<Contents>>,
+    pub(crate) contents: BTreeMap<String, Vec<Contents>>,
     pub(crate) final_reads: Vec<FinalReads>,
     pub(crate) conditions: Vec<Conditions>,
     pub(crate) versions: Vec<Versions>,

@@ -1,7 +1,7 @@
 //! One record of a file as named cells, before the cells have a meaning. CSV, JSON and EDN readers
 //! all produce rows.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::roles::{FieldMap, Role, normalize, suggested_role};
 use crate::formats::import::source::{Parsed, syntax_error};
@@ -107,7 +107,7 @@ impl Field {
 #[derive(Debug, Default)]
 pub(crate) struct Fields {
     pub(crate) all: Vec<Field>,
-    numbers: SortedMap<Box<str>, usize>,
+    numbers: BTreeMap<Box<str>, usize>,
     /// The fields of the previous row. The next row usually has the same fields in the same order.
     previous: Vec<usize>,
     /// Interned texts of the file.

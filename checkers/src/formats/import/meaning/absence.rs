@@ -1,6 +1,6 @@
 //! Interprets operations that found nothing to read or to change.
 
-use hearsay_support::{OrderBy, SortedSet};
+use std::collections::BTreeSet;
 
 use super::edits::{Edits, by_key};
 use crate::formats::import::fields::marks::Mark;
@@ -40,7 +40,7 @@ pub(super) fn spelled_out<'r>(operations: &[RecordedOperation<'r>], edits: &mut 
     }
 
     let arguments = operations.iter().filter(|operation| !functions::returns_value(operation.f()));
-    let written: SortedSet<&Datum> =
+    let written: BTreeSet<&Datum> =
         arguments.map(|operation| stored(operation).unwrap_or(operation.argument())).collect();
     if operations.iter().any(|operation| matches!(operation.f(), "append" | "generate") && operation.is_ok()) {
         return;
@@ -101,7 +101,7 @@ pub(super) struct RunningMax(Vec<(u64, u32)>);
 impl RunningMax {
     pub(super) fn new(entries: impl Iterator<Item = (u64, u32)>) -> RunningMax {
         let mut entries: Vec<_> = entries.collect();
-        entries.order_by(Ord::cmp);
+        entries.sort_by(Ord::cmp);
         for at in 1..entries.len() {
             entries[at].1 = entries[at].1.max(entries[at - 1].1);
         }

@@ -1,6 +1,6 @@
 //! Detects requests for several keys or elements at once, which the models would take for one.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use super::absence::observed;
 use super::edits::Edits;
@@ -15,9 +15,9 @@ pub(super) fn doubt<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<
         return;
     }
 
-    let keys: SortedSet<&Datum> = operations.iter().filter_map(RecordedOperation::key).collect();
-    let elements: SortedSet<&Datum> = operations.iter().filter_map(|it| observed(it)?.items()).flatten().collect();
-    let has_part = |list: &Datum, all: &SortedSet<&Datum>| {
+    let keys: BTreeSet<&Datum> = operations.iter().filter_map(RecordedOperation::key).collect();
+    let elements: BTreeSet<&Datum> = operations.iter().filter_map(|it| observed(it)?.items()).flatten().collect();
+    let has_part = |list: &Datum, all: &BTreeSet<&Datum>| {
         list.items().is_some_and(|parts| parts.iter().any(|it| all.contains(it)))
     };
     let is_batch = |it: &&RecordedOperation<'_>| {

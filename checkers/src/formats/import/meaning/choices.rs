@@ -2,7 +2,7 @@
 //!
 //! A step lists the meanings that the form of the log allows. It never consults a verdict.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::ignored::Ignored;
 use crate::formats::import::fields::reading::Reading;
@@ -15,7 +15,7 @@ use crate::history::recording::datum::Text;
 pub(super) struct Source {
     pub(super) synonyms: Synonyms,
     /// The name in the records of each function name in the file.
-    pub(super) functions: SortedMap<Text, Text>,
+    pub(super) functions: BTreeMap<Text, Text>,
     /// Whether arguments and results share one field.
     pub(super) has_one_value: bool,
     /// Whether only its values suggest that a field holds the conditions of writes.
@@ -49,7 +49,7 @@ pub(super) struct Choices {
     /// All plausible meanings.
     pub(super) resolved: Reading,
     /// The names of the entries that applied to something.
-    pub(super) used: SortedSet<String>,
+    pub(super) used: BTreeSet<String>,
 }
 
 impl Choices {

@@ -1,6 +1,6 @@
 //! Turns the expected values, expected versions and row counts of a log into conditions of writes.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::absence::{RunningMax, observed, register_name, stored};
 use super::edits::{Edits, by_key};
@@ -26,7 +26,7 @@ pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits
         let is_filler = expected(it) == Some(&Datum::Int(0)) || Mark::Expected.of(it) == Some(it.argument());
         expected(it).is_some() && (!is_filler || functions::is_cas(it.f()) || is_refused(it))
     };
-    let users: SortedSet<&str> = operations.iter().filter(uses_field).map(function_in_file).collect();
+    let users: BTreeSet<&str> = operations.iter().filter(uses_field).map(function_in_file).collect();
     let has_users = !users.is_empty() || operations.iter().any(|it| functions::is_cas(it.f()));
     let is_conditional = |it: &&RecordedOperation<'r>| {
         expected(it).is_some()
@@ -79,8 +79,8 @@ pub(super) fn require_unused_tags<'r>(
     writes: &[(&RecordedOperation<'r>, &Datum)],
     edits: &mut Edits<'r>,
 ) {
-    let mut last_users = SortedMap::new();
-    let mut rivals: SortedMap<_, Vec<_>> = SortedMap::new();
+    let mut last_users = BTreeMap::new();
+    let mut rivals: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for &(write, tag) in writes.iter().filter(|(write, _)| write.is_ok()) {
         if let Some(earlier) = last_users.insert((write.key(), tag), write).filter(|it| stored(it) != stored(write)) {
             rivals.entry(write.key()).or_default().push([earlier, write]);
@@ -94,7 +94,7 @@ pub(super) fn require_unused_tags<'r>(
         let Some(rivals) = rivals.get(&operations[0].key()) else { continue };
         operations.retain(|it| it.outcome != Outcome::Fail);
         let shown = |it: &RecordedOperation<'r>| observed(it).or(stored(it));
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         let is_repeat = |it: &&RecordedOperation<'r>| !seen.insert(shown(it)) && stored(it).is_some();
         let repeats = RunningMax::new(
             operations.iter().filter(is_repeat).map(|it| (it.began.into(), it.ended.unwrap_or(u32::MAX))),
@@ -134,7 +134,7 @@ fn doubt_unread_conditions<'r>(operations: &[RecordedOperation<'r>], edits: &mut
 /// Makes each delete that found its key conditional. A delete before any other operation on its key
 /// is exempt, because tests begin by removing the data of their previous run.
 fn require_deleted_keys<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    let mut first_ends = SortedMap::new();
+    let mut first_ends = BTreeMap::new();
     for operation in operations.iter().filter(|operation| operation.is_ok()) {
         let first_end = *first_ends.entry(operation.key()).or_insert(operation.ended);
         let is_delete = register_name(operation) == Some("delete") && operation.argument().is_nil();
@@ -149,8 +149,8 @@ type OfKey<'r> = (Option<&'r Datum>, &'r Datum);
 
 /// Returns the value of each version that is not a number, such as an ETag, and whether only one
 /// write stored that value.
-fn tagged_values<'r>(operations: &[RecordedOperation<'r>]) -> SortedMap<OfKey<'r>, (&'r Datum, bool)> {
-    let mut writes: SortedMap<OfKey<'r>, usize> = SortedMap::new();
+fn tagged_values<'r>(operations: &[RecordedOperation<'r>]) -> BTreeMap<OfKey<'r>, (&'r Datum, bool)> {
+    let mut writes: BTreeMap<OfKey<'r>, usize> = BTreeMap::new();
     for written in operations.iter().filter_map(|it| Some((it.key(), stored(it)?))) {
         *writes.entry(written).or_default() += 1;
     }

@@ -1,6 +1,6 @@
 //! Accounts for reads that return more fields of a document than a write stored.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::absence::{observed, stored};
 use super::edits::{Edits, by_key};
@@ -11,7 +11,7 @@ use crate::history::recording::pairing::RecordedOperation;
 type Path<'r> = Vec<&'r Datum>;
 
 pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    let written: SortedSet<&Datum> =
+    let written: BTreeSet<&Datum> =
         operations.iter().filter_map(|it| stored(it)?.entries()).flatten().map(|(name, _)| name).collect();
     if written.is_empty() {
         return;
@@ -19,7 +19,7 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
 
     // The store adds a field such as an ID to every document.
     let results = || operations.iter().filter_map(|it| observed(it)?.entries());
-    let mut added: SortedMap<&Datum, usize> = SortedMap::new();
+    let mut added: BTreeMap<&Datum, usize> = BTreeMap::new();
     for (name, _) in results().flatten().filter(|(name, _)| !written.contains(name)) {
         *added.entry(name).or_default() += 1;
     }
@@ -34,10 +34,10 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
 
 /// Removes the `added` fields from the results. Makes violations uncertain if a result that no client wrote
 /// could come from partial updates.
-fn resolve_key<'r>(operations: &[RecordedOperation<'r>], added: &SortedMap<&Datum, usize>, edits: &mut Edits<'r>) {
-    let documents: SortedSet<&Datum> = operations.iter().filter_map(stored).collect();
-    let mut writers: SortedMap<Path<'_>, usize> = SortedMap::new();
-    let mut written = SortedSet::new();
+fn resolve_key<'r>(operations: &[RecordedOperation<'r>], added: &BTreeMap<&Datum, usize>, edits: &mut Edits<'r>) {
+    let documents: BTreeSet<&Datum> = operations.iter().filter_map(stored).collect();
+    let mut writers: BTreeMap<Path<'_>, usize> = BTreeMap::new();
+    let mut written = BTreeSet::new();
     for (path, value) in documents.iter().flat_map(|document| leaves(document)) {
         *writers.entry(path.clone()).or_default() += 1;
         written.insert((path, value));

@@ -1,6 +1,6 @@
 //! Changes to a recording that are planned from its operations and then applied to its records.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::choices::{Choices, Source};
 use crate::history::event::EventType;
@@ -21,9 +21,9 @@ pub(super) struct Edits<'r> {
 #[derive(Default)]
 pub(super) struct Changes {
     /// New records by the position of the record that they replace.
-    replaced: SortedMap<usize, Record>,
+    replaced: BTreeMap<usize, Record>,
     /// New records by the position of the record that they precede.
-    pub(super) inserted: SortedMap<usize, Vec<Record>>,
+    pub(super) inserted: BTreeMap<usize, Vec<Record>>,
     /// New records that precede all others.
     pub(super) prepended: Vec<Record>,
     /// The records with other processes, which replace all records.
@@ -31,7 +31,7 @@ pub(super) struct Changes {
     /// Whether the order of some of those records had to be chosen arbitrarily.
     pub(super) is_tied: bool,
     /// The new name of each function.
-    pub(super) renamed: SortedMap<Text, Text>,
+    pub(super) renamed: BTreeMap<Text, Text>,
     /// The notes that are added if anything changes.
     notes: Vec<String>,
     /// The reason why a violation would not be certain.
@@ -155,7 +155,7 @@ impl Changes {
 
 /// Groups operations by their key, in invocation order.
 pub(super) fn by_key<'r>(operations: &[RecordedOperation<'r>]) -> impl Iterator<Item = Vec<RecordedOperation<'r>>> {
-    let mut keys: SortedMap<Option<&Datum>, Vec<RecordedOperation<'r>>> = SortedMap::new();
+    let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'r>>> = BTreeMap::new();
     for operation in operations {
         keys.entry(operation.key()).or_default().push(*operation);
     }

@@ -3,7 +3,7 @@
 //! An error that is not recognized may be the system's way to report an absent key or a false
 //! condition. Both meanings stay plausible, unless the rest of the log rules one out.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::absence::{observed, register_name, stored};
 use super::edits::Edits;
@@ -36,7 +36,7 @@ impl Group<'_> {
     }
 
     /// Whether reads that did not succeed may have returned data, and not the description of an error.
-    fn may_have_succeeded(&self, written: &SortedSet<&Datum>) -> bool {
+    fn may_have_succeeded(&self, written: &BTreeSet<&Datum>) -> bool {
         let is_bare = matches!(self.reply.cause, Cause::Unstated | Cause::Conflict | Cause::Mismatch);
         let is_data = |record: &Record| match &record.value {
             value if written.contains(value) => true,
@@ -60,20 +60,20 @@ impl Group<'_> {
 #[derive(Default)]
 struct Evidence<'g> {
     /// The replies to writes that need no key. They do not mean that a key is absent.
-    of_plain_writes: SortedSet<&'g str>,
+    of_plain_writes: BTreeSet<&'g str>,
     /// The replies to reads. They do not mean that a condition is false.
-    of_reads: SortedSet<&'g str>,
+    of_reads: BTreeSet<&'g str>,
     /// The functions that report a false condition in a way that is recognized.
-    reporting_mismatches: SortedSet<&'g str>,
+    reporting_mismatches: BTreeSet<&'g str>,
     /// Whether reads report an absent key in a way that is recognized.
     reports_absence: bool,
     /// The arguments of all operations, if an unsuccessful read has a result.
-    written: SortedSet<&'g Datum>,
+    written: BTreeSet<&'g Datum>,
 }
 
 pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
     let source = edits.source;
-    let mut groups: SortedMap<String, Group<'r>> = SortedMap::new();
+    let mut groups: BTreeMap<String, Group<'r>> = BTreeMap::new();
     for operation in operations {
         if let Some(reply) = Reply::of(operation) {
             let group = groups.entry(format!("{}: {}", function_in_file(operation), reply.summary));

@@ -3,7 +3,7 @@
 //! A key may vanish once its time to live has passed since the write began, unless the write was
 //! certainly overwritten. Some systems expire keys lazily, so a read long after that time has two readings.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::absence::{RunningMax, observed, register_name, stored};
 use super::edits::{Edits, by_key};
@@ -67,7 +67,7 @@ pub(super) fn unit_caveat(line: u32) -> String {
 
 /// If keys expire promptly, inserts a delete before the first read of a value that must have expired.
 fn delete_before_late_read<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
-    let mut deadlines: SortedMap<&Datum, u64> = SortedMap::new();
+    let mut deadlines: BTreeMap<&Datum, u64> = BTreeMap::new();
     for write in operations.iter().filter(|write| write.outcome != Outcome::Fail) {
         let Some(value) = stored(write) else { continue };
         let ended = if write.is_ok() { write.ended_at() } else { None };
@@ -104,7 +104,7 @@ fn expire_register<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'
     let operations = operations.as_slice();
     let writes = || operations.iter().filter(|operation| stored(operation).is_some());
     let expiring = || writes().filter_map(|write| Some((write, Lifetime::of(write)?)));
-    let expiring_values: SortedSet<&Datum> = expiring().filter_map(|(write, _)| stored(write)).collect();
+    let expiring_values: BTreeSet<&Datum> = expiring().filter_map(|(write, _)| stored(write)).collect();
 
     // Each entry is the first position by which this operation or a later one shows an overwrite.
     let mut overwritten = vec![u32::MAX; operations.len() + 1];

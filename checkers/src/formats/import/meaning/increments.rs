@@ -1,6 +1,6 @@
 //! Interprets the values of increments, which can be amounts or totals.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use super::edits::{Edits, by_key};
 use crate::datatypes::counters::counter::change;
@@ -39,7 +39,7 @@ pub(super) fn classify(operations: &[RecordedOperation<'_>]) -> Values {
     for operations in by_key(operations) {
         let result = |operation: &RecordedOperation<'_>| operation.result()?.as_int();
         let values: Vec<i64> = operations.iter().filter(is_step).filter_map(result).collect();
-        let distinct: SortedSet<i64> = values.iter().copied().collect();
+        let distinct: BTreeSet<i64> = values.iter().copied().collect();
         let (Some(&lowest), Some(&highest)) = (distinct.first(), distinct.last()) else { continue };
 
         let count = |step: i64| operations.iter().filter(|other| counter_step(other.f()) == Some(step)).count() as i64;

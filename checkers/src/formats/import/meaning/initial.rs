@@ -1,7 +1,7 @@
 //! Decides the state of registers and counters at the start of a history. An initial value becomes
 //! a write that precedes every operation, so that all models take it into account.
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::absence::{observed, register_name, stored};
 use super::edits::{Edits, by_key};
@@ -57,9 +57,9 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
 
     // If one key shows a value that exactly one write has, that write is its likely source.
     let mut seen: Vec<&Datum> = signs().map(|sign| &sign.value).collect();
-    seen.order_by(Ord::cmp);
+    seen.sort_by(Ord::cmp);
     let mut written: Vec<&Datum> = signs().take(1).flat_map(|_| operations.iter().filter_map(stored)).collect();
-    written.order_by(Ord::cmp);
+    written.sort_by(Ord::cmp);
     let is_unique =
         |all: &[&Datum], value| all.partition_point(|it| *it <= value) - all.partition_point(|it| *it < value) == 1;
     let sign = signs().find(|sign| {
@@ -97,7 +97,7 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
 
 /// Finds the first result that no client wrote. A replica that lags may show an initial value at any time.
 fn unwritten_result<'r>(operations: &[RecordedOperation<'r>]) -> Option<&'r Datum> {
-    let written: SortedSet<&Datum> = operations.iter().filter_map(stored).collect();
+    let written: BTreeSet<&Datum> = operations.iter().filter_map(stored).collect();
     operations.iter().filter_map(observed).find(|value| !value.is_nil() && !written.contains(value))
 }
 
@@ -113,7 +113,7 @@ fn register_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
     let early = || operations.iter().take_while(|operation| operation.began < first_change);
     let horizon = early().filter_map(|operation| operation.ended).max()?;
     let writes = || operations.iter().take_while(|it| it.began < horizon).filter(|it| stored(it).is_some());
-    let mut first_writes = SortedMap::new();
+    let mut first_writes = BTreeMap::new();
     for write in writes() {
         first_writes.entry(stored(write)).or_insert(write.began);
     }
@@ -173,7 +173,7 @@ fn excess_of_reads(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
         }
     }
     for sums in [&mut increments, &mut decrements] {
-        sums.order_by(Ord::cmp);
+        sums.sort_by(Ord::cmp);
         for at in 1..sums.len() {
             sums[at].1 += sums[at - 1].1;
         }

@@ -3,7 +3,7 @@
 //! A lease begins no earlier than the acquire or renewal that requested it. If its owner has not
 //! begun to release the lock when the lease ends, a release is inserted at that time.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::edits::Edits;
 use super::expiry::{doubt_after_expiry, unit_caveat};
@@ -31,7 +31,7 @@ pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &
     let Some(holds) = holds else {
         return doubt_after_expiry(operations, edits);
     };
-    let mut sessions: SortedMap<&Process, Vec<usize>> = SortedMap::new();
+    let mut sessions: BTreeMap<&Process, Vec<usize>> = BTreeMap::new();
     for (position, record) in records.iter().enumerate() {
         sessions.entry(&record.process).or_default().push(position);
     }
@@ -71,7 +71,7 @@ pub(super) fn release_expired<'r>(operations: &[RecordedOperation<'r>], edits: &
         edits.changes.inserted.entry(at).or_default().extend([record(EventType::Invoke), record(EventType::Ok)]);
     }
     for records in edits.changes.inserted.values_mut() {
-        records.order_by_key(|record| record.time);
+        records.sort_by_key(|record| record.time);
     }
 }
 
@@ -93,7 +93,7 @@ pub(super) fn doubt_after_timeout<'r>(operations: &[RecordedOperation<'r>], edit
 /// Matches releases and renewals to acquires. Returns `None` if a lock is acquired reentrantly, or if
 /// an owner may act through several processes.
 fn holds<'r>(operations: &[RecordedOperation<'r>]) -> Option<Vec<Hold<'r>>> {
-    let mut open: SortedMap<(&Process, Option<&Datum>), Hold<'r>> = SortedMap::new();
+    let mut open: BTreeMap<(&Process, Option<&Datum>), Hold<'r>> = BTreeMap::new();
     let mut holds = Vec::new();
 
     for operation in operations.iter().filter(|operation| operation.outcome != Outcome::Fail) {

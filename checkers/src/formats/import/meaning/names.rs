@@ -3,7 +3,7 @@
 //! Names are translated only if no model understands the history as it is, and only if one data type
 //! accounts for all of its functions.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::choices::Source;
 use super::edits::Edits;
@@ -112,7 +112,7 @@ fn plausible<'f>(
     let calls = || operations.iter().filter(|operation| operation.f() == f);
     let is_counted =
         calls().any(|it| Mark::Applied.of(it).is_some()) && operations.iter().any(|it| functions::is_insert(it.f()));
-    let causes: SortedSet<Cause> = calls().filter_map(Reply::of).map(|reply| reply.cause).collect();
+    let causes: BTreeSet<Cause> = calls().filter_map(Reply::of).map(|reply| reply.cause).collect();
     let has = |all: &[Cause]| all.iter().any(|cause| causes.contains(cause));
     match (standard, functions::is_insert(f)) {
         ("put", true) if has(&[Cause::Mismatch, Cause::Unchanged]) => vec![PUT_IF_ABSENT],
@@ -183,7 +183,7 @@ fn data_type(recording: &Recording, names: &[&str]) -> Option<Translations> {
 /// Whether only consumers have lists, and most of their items are first deliveries of sent messages.
 fn lists_are_batches(recording: &Recording) -> bool {
     let records = |f| recording.client_records().filter(move |record| standard_name(IN_QUEUES, &record.f) == Some(f));
-    let mut sent: SortedMap<&Datum, usize> = SortedMap::new();
+    let mut sent: BTreeMap<&Datum, usize> = BTreeMap::new();
     for record in records("enqueue") {
         *sent.entry(&record.value).or_default() += usize::from(record.kind != EventType::Invoke);
     }
@@ -195,7 +195,7 @@ fn lists_are_batches(recording: &Recording) -> bool {
 
 /// Whether most messages reach several consumers, as they do in a topic but not in a queue.
 fn is_fan_out(recording: &Recording) -> bool {
-    let mut consumers: SortedMap<(Option<&Datum>, &Datum), SortedSet<&Process>> = SortedMap::new();
+    let mut consumers: BTreeMap<(Option<&Datum>, &Datum), BTreeSet<&Process>> = BTreeMap::new();
     for record in recording.client_records().filter(|record| record.kind == EventType::Ok && !record.value.is_nil()) {
         if standard_name(IN_QUEUES, &record.f) == Some("dequeue") {
             for message in record.value.items().unwrap_or(std::slice::from_ref(&record.value)) {

@@ -1,7 +1,7 @@
 //! Moves offsets from their own field into the results of sends and polls, where the `log` model
 //! expects them.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::edits::Edits;
 use crate::formats::import::fields::marks::Mark;
@@ -13,9 +13,9 @@ pub(super) fn attach<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits
     let name = |operation: &RecordedOperation<'_>| standard_name(IN_LOGS, operation.f());
     let (sends, polls): (Vec<&RecordedOperation<'r>>, Vec<_>) =
         operations.iter().filter(|operation| name(operation).is_some()).partition(|send| name(send) == Some("send"));
-    let sent: SortedMap<_, _> =
+    let sent: BTreeMap<_, _> =
         sends.iter().filter_map(|send| Some(((send.key(), send.argument()), Mark::Offset.of(send)?))).collect();
-    let mut polled_keys = SortedMap::new();
+    let mut polled_keys = BTreeMap::new();
 
     for poll in polls {
         let Some((result, completion)) = poll.result().zip(poll.completion) else { continue };

@@ -1,6 +1,6 @@
 //! Decides what the versions of a log mean, and removes those that identify no write.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::absence::{observed, register_name, stored};
 use super::edits::{Edits, by_key};
@@ -35,7 +35,7 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
     let meaning = edits.choices.settle("versions", |all| &mut all.versions, plausible, first.invocation.line);
 
     // Programs log 0 in a field that a function does not use.
-    let mut highest: SortedMap<&str, Option<u64>> = SortedMap::new();
+    let mut highest: BTreeMap<&str, Option<u64>> = BTreeMap::new();
     for operation in operations {
         let highest = highest.entry(operation.f()).or_default();
         *highest = version(operation).max(*highest);
@@ -44,8 +44,8 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
     for operations in by_key(operations) {
         let writes = operations.iter().filter(|it| it.is_ok() && stored(it).is_some());
         let restarts = writes.filter(|it| matches!(version(it), Some(0 | 1))).map(|it| it.began).max();
-        let mut changes: SortedMap<_, usize> = SortedMap::new();
-        let mut written = SortedMap::new();
+        let mut changes: BTreeMap<_, usize> = BTreeMap::new();
+        let mut written = BTreeMap::new();
         for change in operations.iter().filter(|it| it.is_ok() && observed(it).is_none()) {
             *changes.entry(version(change)).or_default() += 1;
             *written.entry((version(change), stored(change))).or_insert(0) += 1;
@@ -88,7 +88,7 @@ fn plausible(
     }
     let reads =
         operations.iter().rev().filter_map(|read| Some(((read.key(), version(read)?), (observed(read)?, read.began))));
-    let values: SortedMap<_, _> = reads.collect();
+    let values: BTreeMap<_, _> = reads.collect();
 
     let mut own = 0;
     let mut other = 0;

@@ -4,7 +4,7 @@
 //! and without the outcome, a timeout looks like a success. The error names the fields and the
 //! `--map` option that settles the question.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::mapping::{Layout, Mapping, Use, names_failure};
 use super::profile::{Profile, Sample};
@@ -101,7 +101,7 @@ struct Usage {
     /// 0 in such writes.
     zeros_in_swaps: u64,
     /// Values in completions, until one repeats.
-    seen: SortedSet<Datum>,
+    seen: BTreeSet<Datum>,
     repeats: bool,
 }
 
@@ -374,7 +374,7 @@ pub(crate) fn check_mapping(fields: &Fields, mapping: &Mapping, sample: &Sample,
         let mut times = times();
         let is_time = |name: &&str| {
             let field = fields.all.iter().position(|field| *field.name == **name).unwrap_or_default();
-            sample.values(field).collect::<SortedSet<_>>().len() * 10 > sample.rows.len() * 9
+            sample.values(field).collect::<BTreeSet<_>>().len() * 10 > sample.rows.len() * 9
         };
         if times.iter().any(is_time) {
             times.retain(is_time);
@@ -438,9 +438,9 @@ fn check_key(fields: &Fields, mapping: &Mapping, sample: &Sample, map: &FieldMap
     }
     let key_fields: Vec<usize> = mapping.fields(Role::Key).collect();
     let divides = |field: &usize| {
-        let mut scopes = SortedMap::new();
-        let mut written = SortedSet::new();
-        let mut read = SortedSet::new();
+        let mut scopes = BTreeMap::new();
+        let mut written = BTreeSet::new();
+        let mut read = BTreeSet::new();
         let mut differs = false;
         for row in &sample.rows {
             let Some(scope) = row.get(*field).filter(|scope| !scope.is_nil()) else { continue };
@@ -453,7 +453,7 @@ fn check_key(fields: &Fields, mapping: &Mapping, sample: &Sample, map: &FieldMap
             let side = if functions::returns_value(mapping.function(row)) { &mut read } else { &mut written };
             side.extend(values.map(|cell| ((key.clone(), &cell.value), scope)));
         }
-        let anywhere: SortedSet<_> = written.iter().map(|(value, _)| value).collect();
+        let anywhere: BTreeSet<_> = written.iter().map(|(value, _)| value).collect();
         let crossings = read.difference(&written).filter(|(value, _)| anywhere.contains(value)).count();
 
         // Redis numbers its databases.

@@ -1,6 +1,6 @@
 //! Keeps the cells of the fields that have no role, so that their contents can be examined.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::formats::import::fields::marks::Mark;
 use crate::formats::import::fields::numbers;
@@ -22,7 +22,7 @@ pub(crate) struct Column {
     pub(crate) cells: Vec<(u32, u32)>,
     pub(crate) values: ValueInterner,
     /// The column of each entry, if the field holds objects.
-    entries: SortedMap<Datum, usize>,
+    entries: BTreeMap<Datum, usize>,
 }
 
 impl Column {
@@ -30,7 +30,7 @@ impl Column {
     pub(crate) fn from_cells(field: Field, cells: &[(u32, Datum)]) -> Column {
         let mut values = ValueInterner::default();
         let cells = cells.iter().map(|(row, value)| (*row, values.number(value))).collect();
-        Column { field, cells, values, entries: SortedMap::new() }
+        Column { field, cells, values, entries: BTreeMap::new() }
     }
 }
 

@@ -1,6 +1,6 @@
 //! How an application log reports outcomes, as far as its first rows show.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::expectations::is_filled;
 use super::mapping::{Mapping, Style, Use};
@@ -15,7 +15,7 @@ use crate::history::recording::datum::Datum;
 #[derive(Debug, Default)]
 pub(crate) struct Conventions {
     /// The functions for which some row says explicitly that the operation succeeded.
-    confirmed: SortedSet<String>,
+    confirmed: BTreeSet<String>,
     /// Whether some write stores text such as `timeout`. The same text in a result is then data.
     pub(crate) stores_error_text: bool,
     /// Whether a put-if-absent has a result such as `OK`. An empty result may then be its refusal.
@@ -25,7 +25,7 @@ pub(crate) struct Conventions {
     /// A placeholder such as `ErrNone` that the error field has when there is no error.
     pub(crate) no_error: Option<Datum>,
     /// For each field with flags or counts, and each function: whether some row has a positive value.
-    effects: SortedMap<usize, SortedMap<String, bool>>,
+    effects: BTreeMap<usize, BTreeMap<String, bool>>,
 }
 
 impl Conventions {
@@ -41,7 +41,7 @@ impl Conventions {
         let mut conventions = Conventions::default();
         // For each value of an error field: its number of rows, and whether one of these rows
         // returned a value.
-        let mut errors: SortedMap<Datum, (usize, bool)> = SortedMap::new();
+        let mut errors: BTreeMap<Datum, (usize, bool)> = BTreeMap::new();
         for row in &sample.rows {
             let f = mapping.function(row);
             let confirms = row.cells.iter().any(|cell| match mapping.uses[cell.field] {

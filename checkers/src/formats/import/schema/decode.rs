@@ -2,7 +2,7 @@
 
 mod status;
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::audit::Audit;
 use super::clock::Clock;
@@ -57,7 +57,7 @@ pub(crate) struct Decoder {
     pub(crate) has_operation_codes: bool,
     pub(crate) spelling: Spelling,
     /// The name in the records of each function of an application's log.
-    pub(crate) functions: SortedMap<Text, Text>,
+    pub(crate) functions: BTreeMap<Text, Text>,
     /// Whether the meaning of some record depends on the rest of the history.
     pub(crate) needs_all_records: bool,
 }

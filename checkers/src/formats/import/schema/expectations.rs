@@ -1,7 +1,7 @@
 //! Finds the field in which a write states its condition, whatever that field is called. Without it,
 //! a write that ignored its condition would pass.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::audit::{is_metadata, names_status};
 use super::flatten;
@@ -157,7 +157,7 @@ impl<'s> Rows<'s> {
     /// Compares a field of the writes with the `sources` of all operations.
     fn overlap(&self, field: usize, sources: &[usize]) -> Overlap {
         let value = |row: &'s Row| self.values.iter().find_map(|field| filled(row, *field));
-        let mut seen = SortedMap::new();
+        let mut seen = BTreeMap::new();
         for row in self.writes.iter().chain(&self.others) {
             seen.extend(sources.iter().filter_map(|source| Some(((self.key(row), filled(row, *source)?), value(row)))));
         }
@@ -175,7 +175,7 @@ impl<'s> Rows<'s> {
     /// Whether a field could hold versions: each of its cells accompanies one value of the key, and reads
     /// repeat the cells of writes. A request number or a latency does neither.
     fn identifies_values(&self, field: usize) -> bool {
-        let distinct: SortedSet<_> =
+        let distinct: BTreeSet<_> =
             self.all.iter().filter_map(|row| row.get(field).filter(|it| !it.is_nil())).collect();
         if distinct.len() == self.all.len() && !self.others.is_empty() {
             return false;
@@ -184,8 +184,8 @@ impl<'s> Rows<'s> {
         let tagged = |row: &&'s Row| {
             Some((self.key(row), filled(row, field)?, self.values.iter().find_map(|it| filled(row, *it))?))
         };
-        let mut values = SortedMap::new();
-        let mut written = SortedSet::new();
+        let mut values = BTreeMap::new();
+        let mut written = BTreeSet::new();
         let mut fits = Vec::new();
         for (key, tag, value) in self.writes.iter().filter(|row| !self.is_unsuccessful(row)).filter_map(tagged) {
             written.insert((key.clone(), value));
@@ -214,8 +214,8 @@ impl<'s> Rows<'s> {
             return false;
         }
 
-        let distinct: SortedSet<_> = writes.iter().map(|row| (self.key(row), row.get(field))).collect();
-        let first_rows: SortedMap<_, _> = self.all.iter().rev().map(|row| (self.key(row), row)).collect();
+        let distinct: BTreeSet<_> = writes.iter().map(|row| (self.key(row), row.get(field))).collect();
+        let first_rows: BTreeMap<_, _> = self.all.iter().rev().map(|row| (self.key(row), row)).collect();
         distinct.len() * 2 < writes.len() || first_rows.values().filter(with_number).count() * 2 >= first_rows.len()
     }
 
@@ -237,7 +237,7 @@ impl<'s> Rows<'s> {
     fn marks_creations(&self, field: usize) -> bool {
         let (flagged, plain): (Vec<&Row>, Vec<&Row>) = self.writes.iter().partition(|row| filled(row, field).is_some());
         let deletes = plain.iter().filter(|row| functions::is_delete(self.mapping.function(row))).count();
-        let keys: SortedSet<_> = flagged.iter().map(|row| self.key(row)).collect();
+        let keys: BTreeSet<_> = flagged.iter().map(|row| self.key(row)).collect();
         let is_constant = flagged.iter().all(|row| row.get(field) == flagged[0].get(field));
 
         let has_reply = |row: &Row| {

@@ -1,7 +1,7 @@
 //! Expands objects that wrap the fields of an operation, such as Porcupine's `Input` and `Output`,
 //! into dotted fields.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use crate::formats::import::fields::roles::{FieldMap, Role, normalize, suggested_role};
 use crate::formats::import::fields::row::{Cell, Field, Fields, Row};
@@ -22,7 +22,7 @@ pub(crate) struct Nesting {
     /// For each field, whether an earlier row used it as a wrapper.
     wrappers: Vec<bool>,
     /// For the entries of other objects, whether the name is that of a condition.
-    entry_names: SortedMap<Datum, bool>,
+    entry_names: BTreeMap<Datum, bool>,
 }
 
 /// Returns the role that the name of an entry suggests.
@@ -30,7 +30,7 @@ pub(super) fn role(name: &Datum) -> Option<Role> {
     Some(suggested_role(&normalize(name.as_name()?))?.0)
 }
 
-fn names_condition(name: &Datum, known: &mut SortedMap<Datum, bool>) -> bool {
+fn names_condition(name: &Datum, known: &mut BTreeMap<Datum, bool>) -> bool {
     if known.len() > ENTRY_NAMES_MAX {
         known.clear();
     }
@@ -50,7 +50,7 @@ impl Nesting {
             values_are_objects,
             candidates: Vec::new(),
             wrappers: Vec::new(),
-            entry_names: SortedMap::new(),
+            entry_names: BTreeMap::new(),
         }
     }
 

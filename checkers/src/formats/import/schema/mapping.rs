@@ -4,7 +4,7 @@
 //! A field without a role is left over. [`crate::formats::import::schema::audit`] checks that no
 //! leftover field could change the verdict.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use super::profile::Sample;
 use crate::datatypes::locks;
@@ -359,7 +359,7 @@ impl Mapping {
                 let mut arguments = self.fields(Role::Value).chain(self.fields(Role::Input));
                 !value.is_nil() && arguments.any(|other| sample.values(other).any(|argument| argument == value))
             };
-            let distinct: SortedSet<&Datum> = sample.values(field).collect();
+            let distinct: BTreeSet<&Datum> = sample.values(field).collect();
             if reads && (elsewhere || !distinct.into_iter().any(is_written)) {
                 self.set_role(field, Role::Outcome);
             }
@@ -375,7 +375,7 @@ impl Mapping {
             };
             let (reads, writes): (Vec<&Row>, Vec<&Row>) =
                 sample.rows.iter().partition(|row| functions::is_read(self.function(row)));
-            let written: SortedSet<Datum> = writes.into_iter().filter_map(value).collect();
+            let written: BTreeSet<Datum> = writes.into_iter().filter_map(value).collect();
             let differs = |row: &&Row| {
                 let result = row.get(field).filter(|result| !result.is_nil());
                 value(row)

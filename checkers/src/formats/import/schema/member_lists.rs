@@ -1,6 +1,6 @@
 //! Recognizes a log in which nodes report their member lists, whatever its fields and functions are called.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use super::mapping::{Layout, Mapping, Style, Use};
 use super::profile::Sample;
@@ -29,7 +29,7 @@ pub(crate) fn bind(mapping: &mut Mapping, sample: &Sample, map: &FieldMap) {
     let free = (0..mapping.uses.len()).filter(|field| needs_reporter && is_free(field));
     let reporters: Vec<usize> = mapping.fields(Role::Node).chain(mapping.fields(Role::Process)).chain(free).collect();
     let with_reporter = |field: usize| {
-        let listed: SortedSet<String> = sample.values(field).flat_map(members::names).collect();
+        let listed: BTreeSet<String> = sample.values(field).flat_map(members::names).collect();
         let is_listed = |node: &usize| {
             sample.values(*node).filter(|node| listed.contains(&text_of(node))).count() * 2 > sample.rows.len()
         };
@@ -44,14 +44,15 @@ pub(crate) fn bind(mapping: &mut Mapping, sample: &Sample, map: &FieldMap) {
 
     // Only the user knows which of several lists has the live members.
     if let [(field, node)] = found[..] {
-        let names: SortedSet<&str> = with_lists(field)
+        let names: BTreeSet<&str> = with_lists(field)
             .map(|row| mapping.function(row))
             .filter(|f| !matches!(*f, "crash" | "kill") && mapping.synonyms.applies_to(f))
             .collect();
         if names.len() != 1 {
             return;
         }
-        mapping.view_function = names.into_iter().next().map(str::to_owned);
+        let first = names.into_iter().next().map(str::to_owned);
+        mapping.view_function = first;
         for (field, role) in [(field, Role::Value), (node, Role::Node)] {
             if mapping.uses[field] == Use::Leftover {
                 mapping.bind(field, role);

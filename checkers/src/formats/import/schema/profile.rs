@@ -1,7 +1,7 @@
 //! Statistics about the values of a field. They settle names with several meanings and show which
 //! roles a field could fill.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use crate::formats::import::fields::functions;
 use crate::formats::import::fields::outcome::{self, Signal};
@@ -85,7 +85,7 @@ impl Profile {
 pub(crate) struct Sample {
     pub(crate) rows: Vec<Row>,
     /// The fields that have so far appeared only in lines that are not operations.
-    pub(crate) unrelated_fields: SortedSet<usize>,
+    pub(crate) unrelated_fields: BTreeSet<usize>,
     /// Indexed by field.
     profiles: Vec<Profile>,
 }

@@ -1,8 +1,9 @@
 //! Detects a log that prints the values of reads differently from those of writes, as in `b'v1'`
 //! and `v1`. Every read of such a log would look like a violation.
 
+use std::collections::BTreeMap;
+
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine};
-use hearsay_support::SortedMap;
 
 use crate::formats::import::fields::synonyms::{IN_QUEUES, IN_REGISTERS, standard_name};
 use crate::formats::import::fields::{functions, numbers};
@@ -20,8 +21,8 @@ const UNRELATED_MIN: usize = 3;
 /// Collects written and read values, with their first lines, until one read matches a write.
 #[derive(Debug, Default)]
 pub(crate) struct Spelling {
-    written: SortedMap<String, u32>,
-    read: SortedMap<String, u32>,
+    written: BTreeMap<String, u32>,
+    read: BTreeMap<String, u32>,
     bytes: usize,
     /// Whether a read returned a collection.
     reads_collections: bool,

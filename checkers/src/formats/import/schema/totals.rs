@@ -1,7 +1,7 @@
 //! Finds the fields with the amounts and the totals of increments, whatever they are called. Without
 //! the totals, two increments that returned the same total would pass.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use super::audit::{is_metadata, names_status};
 use super::mapping::{Mapping, Use};
@@ -46,7 +46,7 @@ pub(crate) fn bind(mapping: &mut Mapping, fields: &Fields, sample: &Sample, map:
 
     let key = mapping.fields(Role::Key).next();
     let varies = |field: &usize| {
-        let distinct: SortedSet<_> = steps.iter().map(|row| (key.map(|key| row.get(key)), row.get(*field))).collect();
+        let distinct: BTreeSet<_> = steps.iter().map(|row| (key.map(|key| row.get(key)), row.get(*field))).collect();
         distinct.len() * 2 >= numbers(*field).count()
     };
     if let Some(field) = candidates.find(varies)

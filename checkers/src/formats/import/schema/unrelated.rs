@@ -3,7 +3,7 @@
 //! A skipped operation could hide a violation or cause one. A line is therefore skipped only if
 //! neither its fields nor its text resemble an operation.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use crate::formats::import::fields::roles::{FieldMap, Role, normalize, suggested_role};
 use crate::formats::import::fields::row::{Cell, Fields, Row};
@@ -21,11 +21,11 @@ pub(crate) struct Unrelated {
     /// Whether a record is a complete operation, so that no other record can report its outcome.
     has_intervals: bool,
     /// The functions of the sample, in lower case.
-    functions: SortedSet<String>,
+    functions: BTreeSet<String>,
     /// The keys of the sample, in lower case.
-    keys: SortedSet<String>,
+    keys: BTreeSet<String>,
     /// The messages with which the sample logs its operations.
-    messages: SortedSet<Datum>,
+    messages: BTreeSet<Datum>,
 }
 
 /// The lines of one file that were skipped.
@@ -103,11 +103,11 @@ impl Unrelated {
                 // A start-up message may have arguments, a summary a result, and the field of the
                 // message may also be that of the function.
                 Some(Role::Input | Role::Result) if self.has_intervals => {
-                    parts = parts + 1;
+                    parts += 1;
                     has_other = true;
                 }
                 Some(Role::Function) if self.has_intervals && field.is_message() => {
-                    parts = parts + 1;
+                    parts += 1;
                     has_other = true;
                 }
                 Some(role) if is_data(role) => return false,

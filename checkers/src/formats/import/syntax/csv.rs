@@ -279,8 +279,8 @@ impl Table {
             if used < window.len() {
                 let (read, text);
                 (result, read, text) = self.reader.read_field(&window[used..], &mut self.text[written..]);
-                used = used + read;
-                written = written + text;
+                used += read;
+                written += text;
             }
             if !matches!(result, ReadFieldResult::Field { .. }) {
                 if !ended {

@@ -4,8 +4,7 @@
 //! they are read like the cells of a table.
 
 use std::borrow::Cow;
-
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::cell;
 use crate::formats::import::error::ImportError;
@@ -116,14 +115,14 @@ pub(crate) fn is_operation(line: &[u8], map: &FieldMap) -> bool {
 pub(crate) struct Lines {
     map: FieldMap,
     /// For each function, the lowest number of cells in a complete line.
-    cells_min: SortedMap<Datum, usize>,
+    cells_min: BTreeMap<Datum, usize>,
     /// For each field, the length of the longest value with which it ended a line.
-    widths_max: SortedMap<usize, usize>,
+    widths_max: BTreeMap<usize, usize>,
 }
 
 impl Lines {
     pub(crate) fn new(map: &FieldMap) -> Lines {
-        Lines { map: map.clone(), cells_min: SortedMap::new(), widths_max: SortedMap::new() }
+        Lines { map: map.clone(), cells_min: BTreeMap::new(), widths_max: BTreeMap::new() }
     }
 
     /// Reads the next row. Returns `Next::Form(false)` at the end of the file.

@@ -12,7 +12,7 @@
 //! an unwritten 0 is a read of the initial state. The binary logs of Cobra and PolySI, and DBCop's
 //! bincode, are not supported.
 
-use hearsay_support::{OrderBy, SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::edn::Cursor;
 use super::json;
@@ -32,7 +32,7 @@ pub(crate) struct Transactions {
     /// The reads and writes, in file order.
     accesses: Vec<Access>,
     /// The number of each transaction by session and ID (`plume`). The last lookup is cached.
-    numbers_by_id: SortedMap<(i64, i64), u32>,
+    numbers_by_id: BTreeMap<(i64, i64), u32>,
     last: Option<((i64, i64), u32)>,
     /// The session and transaction of the next line (`awdit`), and whether it has a line yet.
     session: u64,
@@ -65,7 +65,7 @@ impl Transactions {
         Transactions {
             begun: Vec::new(),
             accesses: Vec::new(),
-            numbers_by_id: SortedMap::new(),
+            numbers_by_id: BTreeMap::new(),
             last: None,
             session: 0,
             open: false,
@@ -80,7 +80,7 @@ impl Transactions {
     fn arrange(&mut self, zero_is_initial: bool) {
         if zero_is_initial {
             let zero = |access: &&Access| access.write && access.value == Datum::Int(0);
-            let written_zero: SortedSet<Datum> =
+            let written_zero: BTreeSet<Datum> =
                 self.accesses.iter().filter(zero).map(|access| access.key.clone()).collect();
             for access in &mut self.accesses {
                 if !access.write && access.value == Datum::Int(0) && !written_zero.contains(&access.key) {
@@ -89,7 +89,7 @@ impl Transactions {
             }
         }
         if !self.accesses.is_sorted_by_key(|access| access.by) {
-            self.accesses.order_by_number(|access| access.by.into());
+            self.accesses.sort_by_cached_key(|access| access.by);
         }
     }
 

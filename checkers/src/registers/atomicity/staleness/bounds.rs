@@ -3,8 +3,6 @@
 //! A bound is violated only by reads that are certainly stale, and it holds only if the unclassified
 //! reads cannot exceed it.
 
-use hearsay_support::OrderBy;
-
 use super::delta;
 use super::measurement::Measurement;
 use crate::checker::case::Case;
@@ -182,7 +180,7 @@ fn describe_read(measured: &Measurement<'_>, read: &RegisterOp) -> String {
 }
 
 fn report_impossible(measured: Measurement<'_>, mut reads: Vec<&RegisterOp>) -> Verdict {
-    reads.order_by_number(|read| read.index.0);
+    reads.sort_by_cached_key(|read| read.index.0);
     reads.dedup();
     let first = describe_read(&measured, reads[0]);
 

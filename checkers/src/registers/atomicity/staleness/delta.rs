@@ -3,7 +3,7 @@
 //! The zone test gives Delta if every read identifies its version. A read of `null` from a key with
 //! deletes does not, so the result is then a lower bound, and a check of linearizability has to confirm it.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::measurement::Measurement;
 use super::order::Key;
@@ -61,7 +61,7 @@ pub(super) fn confirm(measured: &Measurement<'_>, delta: u64, options: &CheckOpt
     if shifted.ops.is_empty() {
         return Judgement::Holds;
     }
-    shifted.ops.order_by_number(|op| op.invoked);
+    shifted.ops.sort_by_cached_key(|op| op.invoked);
 
     let options = CheckOptions { real_time_writes: true, orders: None, ..options.clone() };
     let verdict = (linearizable::CHECKER.check)(&Case { registers: Some(shifted), ..Case::default() }, &options);
@@ -78,7 +78,7 @@ fn add_shifted(key: &Key<'_>, delta: u64, shifted: &mut Registers) {
         ends[at - 1].1 = ends[at - 1].1.min(ends[at].1);
     }
 
-    let mut last_of_session: SortedMap<u32, RegisterOp> = SortedMap::new();
+    let mut last_of_session: BTreeMap<u32, RegisterOp> = BTreeMap::new();
     for &at in &key.positions {
         let original = key.ops[at];
         let mut op = RegisterOp { invoked: key.spans[at].began, completed: key.spans[at].ended, ..original };

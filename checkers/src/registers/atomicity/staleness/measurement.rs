@@ -1,7 +1,5 @@
 //! Measures the staleness of a case, and describes the result.
 
-use hearsay_support::OrderBy;
-
 use super::CHECKER;
 use super::figures::{ReadCounts, Staleness};
 use super::order::{Key, Span};
@@ -99,7 +97,7 @@ impl<'h> Measurement<'h> {
 
 /// Records percentiles of all reads, among which a read that is not stale counts as 0.
 fn record_percentiles(verdict: &mut Verdict, name: &str, mut values: Vec<u64>, unit: f64) {
-    values.order_by(Ord::cmp);
+    values.sort_by(Ord::cmp);
     for (suffix, percentile) in [("p50", 50), ("p99", 99), ("max", 100)] {
         if let Some(value) = values[..(values.len() * percentile).div_ceil(100)].last() {
             verdict.measure(format!("{name}_{suffix}"), *value as f64 / unit);

@@ -3,7 +3,7 @@
 //! An operation *precedes* another if it ended before the other began, or if it completed earlier in
 //! the same session. Positions in this module are those of [`Registers::ops`].
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use crate::history::registers::{OPEN, RegisterOp, Registers};
 
@@ -42,7 +42,7 @@ impl<'h> Key<'h> {
 
         let key = |positions: Vec<usize>| {
             let mut changes: Vec<usize> = positions.iter().copied().filter(|at| ops[*at].is_change()).collect();
-            changes.order_by_number(|at| spans[*at].began);
+            changes.sort_by_cached_key(|at| spans[*at].began);
             Key { ops, spans, positions, changes }
         };
         by_key.into_iter().map(key).collect()
@@ -65,7 +65,7 @@ impl<'h> Key<'h> {
     /// Stores for each operation of the key the least `time` among the changes that it precedes.
     pub(super) fn find_first_successors(&self, time: &dyn Fn(usize) -> u64, found: &mut [u64]) {
         let minima = self.suffix_minima(time);
-        let mut sessions = SortedMap::new();
+        let mut sessions = BTreeMap::new();
         for &at in self.positions.iter().rev() {
             let op = &self.ops[at];
             let in_session = sessions.entry(op.session).or_insert(OPEN);

@@ -10,14 +10,14 @@
 //! first read of that value. Otherwise, a read that is fresh only if such a change took effect late is
 //! unclassified.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
 
 use super::order::Key;
 use crate::history::event::OpIndex;
 use crate::history::registers::{OPEN, RegisterOp, Registers};
 
 /// The values of each read that returned several siblings.
-pub(super) type Siblings = SortedMap<OpIndex, Vec<u64>>;
+pub(super) type Siblings = BTreeMap<OpIndex, Vec<u64>>;
 
 /// A successful read that began after a change of its key had been acknowledged.
 pub(super) struct Sample<'h> {
@@ -57,10 +57,10 @@ fn classify_key<'h>(key: &Key<'h>, sources: &Sources<'_>, found: &mut Reads<'h>)
     let ops = key.ops;
     let change = |place: usize| &ops[key.changes[place]];
     let mut reads: Vec<usize> = key.positions.iter().copied().filter(|at| ops[*at].is_read()).collect();
-    reads.order_by_number(|at| ops[*at].invoked);
+    reads.sort_by_cached_key(|at| ops[*at].invoked);
 
     let mut by_end: Vec<usize> = (0..key.changes.len()).collect();
-    by_end.order_by_number(|place| change(*place).completed);
+    by_end.sort_by_cached_key(|place| change(*place).completed);
     let mut by_end = by_end.into_iter().peekable();
     let mut acknowledged = FenwickTree::new(key.changes.len());
     let mut latest = None;
@@ -148,7 +148,7 @@ impl<'k> Sources<'k> {
         };
 
         let indeterminate = key.changes.iter().map(|at| &ops[*at]).filter(|change| change.completed == OPEN);
-        let mut after_reads: SortedMap<_, _> =
+        let mut after_reads: BTreeMap<_, _> =
             indeterminate.filter_map(|it| Some((it.value()?, Overwrite::NEVER))).collect();
         for &at in key.positions.iter().filter(|at| ops[**at].is_read()) {
             for value in values(&ops[at], siblings).flatten() {
@@ -157,7 +157,7 @@ impl<'k> Sources<'k> {
         }
 
         let mut by_value = key.changes.clone();
-        by_value.order_by_key(|at| ops[*at].value());
+        by_value.sort_by_key(|at| ops[*at].value());
         let mut all = Vec::with_capacity(by_value.len());
         for equal in by_value.chunk_by(|one, next| ops[*one].value() == ops[*next].value()) {
             let mut overwrite = initial;

@@ -5,8 +5,6 @@
 
 use std::borrow::Cow;
 
-use hearsay_support::OrderBy;
-
 use super::CHECKER;
 use super::order::Span;
 use crate::checker::case::Case;
@@ -127,7 +125,7 @@ fn function_and_value<'r>(operation: &RecordedOperation<'r>) -> Result<(Function
 fn keep_overlaps(ops: &mut [RegisterOp], recorded: &[RecordedOperation<'_>]) -> Result<(), Inconclusive> {
     let started = recorded.iter().zip(&*ops).filter(|(_, op)| op.outcome != Outcome::Fail);
     let mut starts: Vec<(u32, u64)> = started.map(|(recorded, op)| (recorded.began, op.invoked)).collect();
-    starts.order_by(Ord::cmp);
+    starts.sort_by(Ord::cmp);
     for at in 1..starts.len() {
         starts[at].1 = starts[at].1.max(starts[at - 1].1);
     }

@@ -1,5 +1,7 @@
 //! Lists the faults and operations of a run at their observed times, in nanoseconds.
 
+use std::collections::BTreeSet;
+
 use hearsay_checkers::record::{Process, RecordedOperation};
 use hearsay_checkers::{Function, OpIndex, Operation as Recorded, Outcome, export};
 use hearsay_core::NodeId;
@@ -7,7 +9,7 @@ use hearsay_engine::final_reads;
 use hearsay_engine::load::Load;
 use hearsay_plan::Plan;
 use hearsay_plan::steps::{IntendedOutcome, NodeChoice, Operation, Task, action, ends_at_once};
-use hearsay_support::{NS_PER_MS, SortedSet};
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::Action;
 use serde_json::Value;
 
@@ -143,11 +145,11 @@ fn operation(client: String, node: &str, verb: &str, action: Action, outcome: Ou
 }
 
 /// Returns the keys that the workload changes with `update`. The history records such a change as `add`.
-fn updates(plan: &Plan) -> SortedSet<&str> {
+fn updates(plan: &Plan) -> BTreeSet<&str> {
     plan.actions().filter(|action| matches!(action, Action::Update { .. })).map(Action::key).collect()
 }
 
-fn action_of_event(plan: &Plan, recorded: &Recorded, updates: &SortedSet<&str>) -> Option<(&'static str, Action)> {
+fn action_of_event(plan: &Plan, recorded: &Recorded, updates: &BTreeSet<&str>) -> Option<(&'static str, Action)> {
     let workload = plan.workload.name();
     let key = recorded.key.as_str();
     let verb = match recorded.f {

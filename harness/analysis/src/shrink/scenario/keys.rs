@@ -1,11 +1,13 @@
 //! Selects the events that concern one violating key. Most failures of replication need no other key, and such a
 //! scenario runs in a fraction of the time of its campaign.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_engine::{RunRecord, options_of, violating_keys};
 use hearsay_plan::steps::{EXTRA_CLIENT, MAIN_CLIENT, Task, is_read};
 use hearsay_plan::{PRELOAD, Plan};
-use hearsay_support::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
+use hearsay_support::NS_PER_MS;
 
 use super::events::{self, Event};
 use super::steps::{Timing, scenario};
@@ -34,9 +36,9 @@ pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> [Vec<Plan>; 2] {
 
     // The keys of a violation that needs several of them form one group.
     let group = |position: usize| if keys[position].alone { position } else { 0 };
-    let groups: SortedMap<&str, usize> = (0..keys.len().min(KEYS_MAX)).map(|at| (&*keys[at].key, group(at))).collect();
+    let groups: BTreeMap<&str, usize> = (0..keys.len().min(KEYS_MAX)).map(|at| (&*keys[at].key, group(at))).collect();
     let needs_reads = !OF_FINAL_STATE.contains(&checker.as_str());
-    let mut by_group: SortedMap<usize, Vec<Event>> = SortedMap::new();
+    let mut by_group: BTreeMap<usize, Vec<Event>> = BTreeMap::new();
     for event in operations {
         let operation =
             event.operation().filter(|it| needs_reads || it.verb == "remove" || !is_read(&it.verb, &it.action));
@@ -58,10 +60,10 @@ pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> [Vec<Plan>; 2] {
                 share_clients(plan);
             }
         }
-        plans.order_by_key(|plan| (depends_on_timing(plan), plan.steps.len()));
+        plans.sort_by_key(|plan| (depends_on_timing(plan), plan.steps.len()));
         plans
     };
-    let involved: SortedSet<_> = keys.iter().flat_map(|violation| violation.operations.iter().copied()).collect();
+    let involved: BTreeSet<_> = keys.iter().flat_map(|violation| violation.operations.iter().copied()).collect();
     let is_involved = |event: &Event| event.index.is_some_and(|index| involved.contains(&index));
     let counterexample = |operations: &[Event]| {
         with_faults(&Vec::from_iter(operations.iter().filter(|event| is_involved(event)).cloned()), &faults)
@@ -77,7 +79,7 @@ pub(super) fn scenarios(run: &FailedRun, anomaly: &Anomaly) -> [Vec<Plan>; 2] {
     let complete = smallest(&until_violation, 10_000);
 
     // Keys that went through the same operations would fail or pass together.
-    let mut shapes = SortedSet::new();
+    let mut shapes = BTreeSet::new();
     let mut distinct =
         |plans: Vec<Plan>| Vec::from_iter(plans.into_iter().filter(|it| shapes.insert(shape(it))).take(SCENARIOS_MAX));
     [distinct(condensed), distinct(complete)]
@@ -104,7 +106,7 @@ fn last_changes(changes: &[Event], faults: &[Event]) -> Option<Vec<Event>> {
     let (from, to) = faults.iter().filter_map(|event| period(faults, event)).filter(meets_change).max()?;
     let is_relevant = |event: &&Event| period(faults, event).is_some_and(|(begin, end)| begin < to && from < end);
 
-    let mut last = SortedMap::new();
+    let mut last = BTreeMap::new();
     for (change, operation) in changes.iter().filter_map(|change| Some((change, change.operation()?))) {
         let stage = [from, to].partition_point(|bound| *bound <= change.from);
         last.insert((stage, (stage > 0).then(|| (operation.via.to_string(), &operation.verb))), change);

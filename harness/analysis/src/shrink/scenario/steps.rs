@@ -1,9 +1,11 @@
 //! Turns events into the steps of a plan.
 
+use std::collections::BTreeSet;
+
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_plan::steps::{Condition, IntendedOutcome, NodeChoice, STEPS, Step, Task};
 use hearsay_plan::{PRELOAD, Plan, Preload};
-use hearsay_support::{NS_PER_MS, OrderBy, SortedSet};
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 
 use super::FailedRun;
@@ -30,7 +32,7 @@ const REPLICATION_MS: u64 = 200;
 
 /// Returns a valid scenario with the cluster and the workload of a run, or `None` if the events do not make one.
 pub(super) fn scenario(run: &FailedRun, anomaly: &Anomaly, mut events: Vec<Event>, timing: Timing) -> Option<Plan> {
-    events.order_by_key(|event| event.from);
+    events.sort_by_key(|event| event.from);
     follow_leader(run, &mut events);
     allow_refusals(anomaly, &mut events);
     let mut plan = run.plan.changed(|plan| {
@@ -63,7 +65,7 @@ fn allow_refusals(anomaly: &Anomaly, events: &mut [Event]) {
     if matches!(anomaly, Anomaly::Violation { checker, .. } if [CONVERGENCE, "eventual"].contains(&checker.as_str())) {
         return;
     }
-    let mut active = SortedSet::new();
+    let mut active = BTreeSet::new();
     for event in events {
         match &mut event.task {
             Task::Inject { fault, .. } => _ = active.insert(fault.clone()),

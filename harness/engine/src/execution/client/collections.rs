@@ -21,7 +21,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::{ClientRequest, Key, Level, Value};
-use hearsay_support::SortedMap;
 use hearsay_workloads::DataKind;
 
 use super::values::{FOREIGN_NUMBER, describe_corrupt_value};
@@ -122,9 +121,9 @@ pub(super) struct Collections {
     causal: bool,
     slot: u64,
     /// The last read of each key, until a write uses it.
-    seen: SortedMap<String, LastRead>,
+    seen: BTreeMap<String, LastRead>,
     /// The client's total for each counter, excluding adds that definitely failed.
-    own_total: SortedMap<String, u64>,
+    own_total: BTreeMap<String, u64>,
 }
 
 impl Collections {

@@ -5,12 +5,13 @@
 //! because a fault can be late or aim at a leader. It ignores responses, because a failed operation of a
 //! third-party system need not indicate an outage.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Endpoint};
 use hearsay_plan::{Plan, PlannedOperation, Zone, Zones};
-use hearsay_support::{NS_PER_MS, SortedMap, counted};
+use hearsay_support::{NS_PER_MS, counted};
 
 /// The routes of the clients of one run. Clones share their state. Times are in nanoseconds since the start
 /// of the run.
@@ -24,7 +25,7 @@ struct Routes {
     delay_ns: u64,
     health: Vec<Health>,
     /// The number of operations that have moved from one zone to another.
-    moved: SortedMap<(usize, usize), u64>,
+    moved: BTreeMap<(usize, usize), u64>,
 }
 
 /// The state of one zone. Clients miss an outage or a recovery that ends before they notice it.
@@ -54,7 +55,7 @@ impl Failover {
         }
         let health = |zone: &Zone| Health { usable: zone.nodes.clone(), noticed_at: 0, was_avoided: false };
         let health = zones.list.iter().map(health).collect();
-        Some(Failover(Arc::new(Mutex::new(Routes { zones, delay_ns, health, moved: SortedMap::new() }))))
+        Some(Failover(Arc::new(Mutex::new(Routes { zones, delay_ns, health, moved: BTreeMap::new() }))))
     }
 
     /// Records the faults that are active from `now` on.

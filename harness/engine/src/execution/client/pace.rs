@@ -7,13 +7,13 @@
 //! In a scenario, the workload is *held* until a step starts it, and its operations pause while it is held.
 
 use std::borrow::Cow;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hearsay_core::NodeId;
 use hearsay_plan::{Continuation, Coordinators, Plan, PlannedOperation};
-use hearsay_support::{NS_PER_MS, SortedMap};
+use hearsay_support::NS_PER_MS;
 
 use super::schedule::Due;
 use crate::record::Service;
@@ -39,9 +39,9 @@ pub(crate) struct PaceState {
     /// The operations after the planned end.
     pub(crate) added: Vec<PlannedOperation>,
     /// For each client, the positions of the added operations that it has not taken yet.
-    waiting: SortedMap<u32, VecDeque<usize>>,
+    waiting: BTreeMap<u32, VecDeque<usize>>,
     /// For each node, the start of the latest operation that succeeded there.
-    pub(crate) served: SortedMap<NodeId, u64>,
+    pub(crate) served: BTreeMap<NodeId, u64>,
     pub(crate) service: Service,
     /// Whether an outage has outlasted the limit of a recovery.
     pub(crate) has_lasting_outage: bool,

@@ -13,12 +13,11 @@
 //! - An operation completes as `fail` only if it can never take effect: the request was not sent,
 //!   or the node rejected it. Every other error completes as `info`.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use hearsay_checkers::{Event, EventType, Function, Items, encode_siblings};
 use hearsay_core::{ClientRequest, ClientResponse, Key, KeyRange, NodeId, ReadOptions, Value, WriteOptions};
 use hearsay_plan::PlannedOperation;
-use hearsay_support::SortedMap;
 use hearsay_workloads::{Action, DataKind};
 
 use super::collections::{Collections, Content};
@@ -73,7 +72,7 @@ pub struct ClientProcess {
     open: Option<Event>,
     /// The causal context of the last read of each register, if the cluster returns contexts. The
     /// next write of the key replaces the values that this context covers.
-    contexts: SortedMap<String, Vec<u8>>,
+    contexts: BTreeMap<String, Vec<u8>>,
     /// The last reads of sets and counters.
     collections: Collections,
     version: Option<u64>,
@@ -92,7 +91,7 @@ impl ClientProcess {
             schedule: Schedule::new((slot, slots), settings.overdue_skip_ms, operations),
             settings,
             open: None,
-            contexts: SortedMap::new(),
+            contexts: BTreeMap::new(),
             collections: Collections::new(settings.kind, settings.causal, slot),
             version: None,
         }

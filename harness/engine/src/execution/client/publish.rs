@@ -9,7 +9,6 @@
 use hearsay_checkers::{Event, Items};
 use hearsay_core::{ClientRequest, ClientResponse, Key, KnownMember, LocalEntry, NodeId, Value, WallTime};
 use hearsay_faults::ActionError;
-use hearsay_support::OrderBy;
 use hearsay_workloads::{DataKind, NEWS};
 
 use super::values::{FOREIGN_NUMBER, decode_value, encode_value};
@@ -114,7 +113,7 @@ pub fn entries_of_node(node: NodeId, response: ClientResponse) -> Result<Vec<Loc
         _ => return Err(ActionError(format!("{node} sent an incomplete response, or a response of the wrong type"))),
     }
 
-    entries.order_by(|a, b| a.key.cmp(&b.key));
+    entries.sort_by(|a, b| a.key.cmp(&b.key));
     entries.dedup_by(|a, b| a.key == b.key);
     Ok(entries)
 }

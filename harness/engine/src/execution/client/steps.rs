@@ -1,9 +1,10 @@
 //! The requests and results that pass between the steps of a scenario and an environment.
 
+use std::collections::BTreeMap;
+
 use hearsay_checkers::record::Record;
 use hearsay_checkers::{Event, EventType, Items, SIBLINGS_MARKER, export};
 use hearsay_core::NodeId;
-use hearsay_support::SortedMap;
 use hearsay_workloads::Action;
 use serde_json::{Value, json};
 
@@ -87,7 +88,7 @@ pub enum CommandEnd {
 }
 
 /// The text of the value of each key at one node. A key of which the node is not a replica has no entry.
-pub type Copies = SortedMap<String, String>;
+pub type Copies = BTreeMap<String, String>;
 
 /// The text in [`Copies`] for a key without a value.
 pub const NO_VALUE: &str = "nothing";

@@ -1,10 +1,9 @@
 //! Reports the parts of a plan that the faults of a run did not test.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_faults::{Evidence, Fault};
 use hearsay_plan::subject::Purpose;
-use hearsay_support::{SortedMap, SortedSet};
 
 use super::Nemesis;
 use crate::record::{FaultReport, ProblemKind, RunOutcome, seconds};
@@ -21,7 +20,7 @@ pub(super) struct Gaps<'a> {
     /// For each healed partition, whether it dropped only probes.
     partitions_probed: Vec<bool>,
     /// For each name of a fault that affects only some traffic, whether it has met any.
-    met_traffic: SortedMap<String, bool>,
+    met_traffic: BTreeMap<String, bool>,
     /// The kinds of the faults on connections that saw replies but affected none.
     kinds_with_replies: Vec<&'static str>,
     /// The faults on connections that saw no reply.
@@ -59,7 +58,7 @@ impl Nemesis<'_> {
     /// tested that kind.
     pub(super) fn skip_idle_faults(&mut self) {
         let effective = self.ledger.reports.iter().filter(|(_, report)| report.bit);
-        let effective: SortedSet<&str> = effective.map(|(index, _)| self.fault(*index).kind()).collect();
+        let effective: BTreeSet<&str> = effective.map(|(index, _)| self.fault(*index).kind()).collect();
         for index in std::mem::take(&mut self.gaps.idle_faults) {
             let is_tested = effective.contains(self.fault(index).kind());
             if let Some(report) = self.ledger.reports.get_mut(&index).filter(|report| is_tested && report.healed) {
@@ -73,8 +72,8 @@ impl Nemesis<'_> {
     /// failed without a fault must succeed at another time, or it may be wrong.
     pub(super) fn excuse_maintenance(&mut self, outcome: &mut RunOutcome) {
         let succeeded = self.ledger.reports.values().filter(|report| report.bit);
-        let succeeded: SortedSet<String> = succeeded.map(|report| report.name.clone()).collect();
-        let mut untested = SortedSet::new();
+        let succeeded: BTreeSet<String> = succeeded.map(|report| report.name.clone()).collect();
+        let mut untested = BTreeSet::new();
         for (index, was_obstructed) in std::mem::take(&mut self.gaps.failed_maintenance) {
             let runs_at_end = self.plan.purpose_of(self.fault(index)) == Purpose::Repair && examines_end(self.plan);
             let Some(report) = self.ledger.reports.get_mut(&index) else { continue };

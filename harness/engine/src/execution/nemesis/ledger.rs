@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use hearsay_core::NodeId;
 use hearsay_faults::{Evidence, Fault, HarnessResult};
 
-use hearsay_support::SortedMap;
-
 use super::{LIMIT_HELP, Nemesis};
 use crate::execution::operator::RepairError;
 use crate::record::{FaultLine, FaultReport};
@@ -44,14 +42,14 @@ impl Obstacle {
 #[derive(Default)]
 pub(super) struct Ledger {
     /// The faults that were redirected to other nodes.
-    pub(super) redirected: SortedMap<usize, Fault>,
+    pub(super) redirected: BTreeMap<usize, Fault>,
     /// The nodes' incarnations before each fault that restarts them.
-    pub(super) incarnations_before: SortedMap<usize, BTreeMap<NodeId, u64>>,
+    pub(super) incarnations_before: BTreeMap<usize, BTreeMap<NodeId, u64>>,
     /// The evidence of each active fault.
-    pub(super) injected: SortedMap<usize, Evidence>,
-    pub(super) reports: SortedMap<usize, FaultReport>,
+    pub(super) injected: BTreeMap<usize, Evidence>,
+    pub(super) reports: BTreeMap<usize, FaultReport>,
     /// The faults that the schedule could not reach.
-    pub(super) obstacles: SortedMap<usize, Obstacle>,
+    pub(super) obstacles: BTreeMap<usize, Obstacle>,
 }
 
 impl Nemesis<'_> {

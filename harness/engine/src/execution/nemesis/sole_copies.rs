@@ -6,13 +6,14 @@
 //! Only registers have a local read. An ordinary read could cause the repair that the run tests, so the other
 //! workloads wait for all of `converge_within`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
 use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
 use hearsay_faults::HarnessResult;
-use hearsay_support::{NS_PER_MS, SortedSet};
+use hearsay_support::NS_PER_MS;
 
 use super::Nemesis;
 use super::waits::Wait;
@@ -81,7 +82,7 @@ impl Nemesis<'_> {
 
 /// Returns whether a node is silent, or a replica has a state of `key` that all other replicas lack.
 fn may_have_sole_copy(replies: &[Reply], key: &str) -> bool {
-    let mut states: Vec<SortedSet<&Item>> = Vec::new();
+    let mut states: Vec<BTreeSet<&Item>> = Vec::new();
     for reply in replies {
         let Reply::Items(items) = reply else { return matches!(reply, Reply::Silent(_)) };
         let state = items.iter().filter(|item| item.key() == Some(key));

@@ -8,7 +8,7 @@
 //! The trigger is armed before those heals, so it sees the entire recovery of a node that restarts.
 //! At most one trigger is armed, and no other fault is injected until it is disarmed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use hearsay_core::NodeId;
 use hearsay_faults::{Event, HarnessResult, PartitionShape, Step, Trigger};
 
 use hearsay_plan::{Fault, Plan};
-use hearsay_support::{NS_PER_MS, SortedMap, SortedSet};
+use hearsay_support::NS_PER_MS;
 
 use super::ledger::Obstacle;
 use super::waits::TICK;
@@ -32,14 +32,14 @@ const PROGRESS_WRITES: u64 = 4;
 /// The triggers and waits of a run. The maps are keyed by the index of the fault.
 #[derive(Default)]
 pub(super) struct Triggers {
-    planned: SortedMap<usize, Trigger>,
+    planned: BTreeMap<usize, Trigger>,
 
     /// Whether the plan has triggers or waits.
     pub(super) exist: bool,
     armed: Option<usize>,
-    unfired: SortedSet<usize>,
+    unfired: BTreeSet<usize>,
     /// A description of each event at which a trigger fired.
-    pub(super) fired: SortedMap<usize, String>,
+    pub(super) fired: BTreeMap<usize, String>,
     /// The most recently observed leader.
     pub(super) leader: Option<NodeId>,
 }
@@ -220,7 +220,7 @@ impl Nemesis<'_> {
             let trigger = &self.triggers.planned[index];
             (trigger.entry, self.fault(*index).kind(), &trigger.event)
         };
-        let mut covered: SortedSet<_> = self.triggers.fired.keys().map(combination).collect();
+        let mut covered: BTreeSet<_> = self.triggers.fired.keys().map(combination).collect();
 
         for (index, report) in self.ledger.reports.iter().filter(|(index, _)| self.triggers.has(**index)) {
             if covered.insert(combination(index)) {

@@ -17,12 +17,13 @@
 //! Every wait has the same limit. If a node does not serve by then, the run cannot pass, and the rest of
 //! the schedule follows the clock. A fault that would still endanger data is skipped.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Fault, HarnessResult, Requirements};
 use hearsay_plan::{Plan, separates_nodes};
-use hearsay_support::{NS_PER_MS, SortedMap};
+use hearsay_support::NS_PER_MS;
 
 use super::ledger::Obstacle;
 use super::{Nemesis, PlannedStep};
@@ -48,9 +49,9 @@ pub(super) struct Waits {
     /// The time that the cluster needed to start.
     startup: u64,
     /// The nodes that have not served since a fault was healed.
-    returning: SortedMap<NodeId, Returning>,
+    returning: BTreeMap<NodeId, Returning>,
     /// The faults that left a node without data and whose recovery is not verified, by index.
-    losses: SortedMap<usize, Loss>,
+    losses: BTreeMap<usize, Loss>,
     /// Whether the cluster has failed to recover within the limit.
     has_expired: bool,
     /// The nodes for which the schedule stopped waiting.

@@ -8,7 +8,7 @@ use hearsay_checkers::{FinalEntry, encode_siblings};
 use hearsay_core::{Key, LocalEntry, NodeId, StatusReport, Value};
 use hearsay_faults::ActionError;
 use hearsay_plan::Plan;
-use hearsay_support::{SortedMap, counted};
+use hearsay_support::counted;
 use hearsay_workloads::DataKind;
 
 use super::Statuses;
@@ -50,7 +50,7 @@ pub(crate) fn differing_from(
     tombstones_collected: bool,
 ) -> Vec<String> {
     let mut differing = Vec::new();
-    let mut by_key: SortedMap<&Key, Vec<(NodeId, &LocalEntry)>> = SortedMap::new();
+    let mut by_key: BTreeMap<&Key, Vec<(NodeId, &LocalEntry)>> = BTreeMap::new();
     for (&node, scan) in scans {
         match scan {
             Ok(entries) => {

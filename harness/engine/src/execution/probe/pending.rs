@@ -5,13 +5,13 @@
 //! *anti-entropy exchange*, two replicas compare their Merkle trees and repair the differences.
 //! Like [`crate::convergence`] and [`crate::proof`], this module does no I/O.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::ring::Ring;
 use hearsay_core::{ClusterConfig, Key, LocalEntry, NodeId, StatusReport};
 use hearsay_faults::{ActiveFaults, Requirements};
 use hearsay_plan::{Plan, topology_at_end};
-use hearsay_support::{OrderBy, SortedMap, counted};
+use hearsay_support::counted;
 
 use super::convergence::{differing, undelivered_hints};
 use super::{Neighbourhood, Scans, Statuses, missing};
@@ -47,7 +47,7 @@ struct DifferingKey<'a> {
     /// The newest version on any node.
     newest: &'a LocalEntry,
     /// The version that each node stores.
-    copies: SortedMap<NodeId, &'a LocalEntry>,
+    copies: BTreeMap<NodeId, &'a LocalEntry>,
 }
 
 /// Returns messages that describe the differences, followed by the obstacles to repairing them.
@@ -99,7 +99,7 @@ fn and_more(count: usize) -> String {
 
 /// Returns the keys for which at least one scanned replica lacks the newest version.
 fn find_differing_keys<'a>(ring: &Ring, snapshot: &LastPoll<'a>) -> Vec<DifferingKey<'a>> {
-    let mut by_key: SortedMap<&Key, SortedMap<NodeId, &LocalEntry>> = SortedMap::new();
+    let mut by_key: BTreeMap<&Key, BTreeMap<NodeId, &LocalEntry>> = BTreeMap::new();
     for (&node, scan) in snapshot.scans {
         for entry in scan.iter().flatten() {
             by_key.entry(&entry.key).or_default().insert(node, entry);
@@ -125,12 +125,12 @@ fn find_differing_keys<'a>(ring: &Ring, snapshot: &LastPoll<'a>) -> Vec<Differin
 
 /// Returns a message for each group of nodes that lags behind another group.
 fn describe_lagging_nodes(differing: &[DifferingKey<'_>]) -> Vec<String> {
-    let mut groups: SortedMap<(&[NodeId], &[NodeId]), Vec<&DifferingKey<'_>>> = SortedMap::new();
+    let mut groups: BTreeMap<(&[NodeId], &[NodeId]), Vec<&DifferingKey<'_>>> = BTreeMap::new();
     for key in differing {
         groups.entry((&key.behind, &key.ahead)).or_default().push(key);
     }
     let mut groups: Vec<_> = groups.into_iter().collect();
-    groups.order_by_key(|(_, keys)| std::cmp::Reverse(keys.len()));
+    groups.sort_by_key(|(_, keys)| std::cmp::Reverse(keys.len()));
     let messages = groups.into_iter().map(|((behind, ahead), keys)| {
         let listed_keys = keys.iter().take(KEYS_NAMED_MAX).map(|key| {
             let held =
@@ -167,7 +167,7 @@ fn describe_misplaced_keys(ring: &Ring, scans: &Scans) -> Vec<String> {
 /// Returns a message for each pair of nodes whose data differs in a range with equal Merkle roots.
 /// An exchange cannot find such a difference.
 fn describe_undetectable_differences(ring: &Ring, differing: &[DifferingKey<'_>], statuses: &Statuses) -> Vec<String> {
-    let mut undetectable: SortedMap<(NodeId, NodeId), Vec<&Key>> = SortedMap::new();
+    let mut undetectable: BTreeMap<(NodeId, NodeId), Vec<&Key>> = BTreeMap::new();
     for key in differing {
         let range = ring.range_at(ring.token(key.key)).id().0;
         let root = |node: NodeId| {

@@ -2,12 +2,11 @@
 //!
 //! Like [`super::proof`], this module does no I/O and returns the unmet requirements.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
 use hearsay_core::ring::topology::Phase;
 use hearsay_faults::{ActiveFaults, Requirements, Rings};
-use hearsay_support::SortedMap;
 
 /// Returns the nodes whose ring must be requested, or none if no requirement concerns the ring.
 pub fn to_ask(required: &Requirements, active: &ActiveFaults, members: &BTreeSet<NodeId>) -> Vec<NodeId> {
@@ -36,7 +35,7 @@ pub fn unsettled(required: &Requirements, active: &ActiveFaults, rings: &Rings, 
     }
     missing.extend(running.iter().map(|node| format!("{node} has not exited")));
 
-    let mut views: SortedMap<u64, NodeId> = SortedMap::new();
+    let mut views: BTreeMap<u64, NodeId> = BTreeMap::new();
     for (node, ring) in rings {
         let Ok(ring) = ring else {
             missing.extend(ring.as_ref().err().map(|reason| format!("{node} did not report its ring ({reason})")));

@@ -2,10 +2,11 @@
 //!
 //! The result is a note, unless the campaign limits the measure. Times are in nanoseconds.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use hearsay_plan::{Measure, Plan};
-use hearsay_support::{NS_PER_MS, SortedMap, SortedSet};
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::{DataType, WorkloadSpec};
 
 use super::Run;
@@ -112,8 +113,8 @@ impl<'r, 'a> Comparison<'r, 'a> {
     }
 
     /// Returns the successes of each kind that has enough of them.
-    fn by_kind(&self, time: &Range<u64>) -> SortedMap<&'a str, Vec<&'r Span<'a>>> {
-        let mut kinds: SortedMap<_, Vec<_>> = SortedMap::new();
+    fn by_kind(&self, time: &Range<u64>) -> BTreeMap<&'a str, Vec<&'r Span<'a>>> {
+        let mut kinds: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for span in self.successes_in(time) {
             kinds.entry(span.kind()).or_default().push(*span);
         }
@@ -133,7 +134,7 @@ impl<'r, 'a> Comparison<'r, 'a> {
         let entries = |end| {
             let time = 0..end;
             let writes = self.writes_in(&time);
-            let added = if overwrites { SortedSet::from_iter(writes.map(|it| it.key)).len() } else { writes.count() };
+            let added = if overwrites { BTreeSet::from_iter(writes.map(|it| it.key)).len() } else { writes.count() };
             (preloaded + added as u64).max(1) as f64
         };
         entries(self.settled.end) / entries(self.warmup.end / 2)

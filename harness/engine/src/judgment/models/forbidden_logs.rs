@@ -5,7 +5,7 @@
 //!
 //! Invariant: **the verdict is `holds` only if every byte of every log was checked.**
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use hearsay_checkers::{Judgement, Properties, Reason, Verdict};
@@ -14,7 +14,7 @@ use hearsay_plan::InvalidLogPattern;
 use hearsay_plan::subject::Password;
 use hearsay_plan::subject::PasswordError;
 use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher, Plan};
-use hearsay_support::{OrderBy, SortedMap, counted};
+use hearsay_support::counted;
 
 use crate::judgment::Run;
 use crate::record::escape_controls;
@@ -52,7 +52,7 @@ pub enum LogCheckError {
 /// Checks the logs of a run as they are written. All times are relative to one arbitrary instant.
 #[derive(Debug)]
 pub struct LogChecker {
-    logs: SortedMap<NodeId, Log>,
+    logs: BTreeMap<NodeId, Log>,
     pub(crate) findings: Findings,
 }
 
@@ -74,11 +74,11 @@ pub(crate) struct Findings {
     lines_checked: u64,
     lines_allowed: u64,
     /// The first match and the number of matches for each node and pattern.
-    matches: SortedMap<(NodeId, String), (ForbiddenLine, u64)>,
+    matches: BTreeMap<(NodeId, String), (ForbiddenLine, u64)>,
     /// The time of the last match in each second that has any.
-    match_times: SortedMap<u64, Duration>,
+    match_times: BTreeMap<u64, Duration>,
     /// The first reason why each node's log was not checked completely.
-    gaps: SortedMap<NodeId, String>,
+    gaps: BTreeMap<NodeId, String>,
 }
 
 #[derive(Debug)]
@@ -96,7 +96,7 @@ impl LogChecker {
     pub fn from_plan(plan: &Plan, first_line: u64) -> Result<LogChecker, LogCheckError> {
         let password = plan.subject.as_ref().map(|subject| subject.password()).transpose();
         let password = password?.flatten();
-        let mut logs = SortedMap::new();
+        let mut logs = BTreeMap::new();
         let mut findings = Findings { password, ..Findings::default() };
         // Nodes with the same patterns have consecutive numbers, and share a compiled matcher.
         let mut previous = None;
@@ -210,7 +210,7 @@ impl Findings {
         let redact = |text: &str| self.password.as_ref().map_or_else(|| text.to_owned(), |secret| secret.redact(text));
 
         let mut matches: Vec<_> = self.matches.iter().collect();
-        matches.order_by_key(|((node, _), (first, _))| (first.time, *node, first.number));
+        matches.sort_by_key(|((node, _), (first, _))| (first.time, *node, first.number));
         for (position, ((node, pattern), (first, count))) in matches.into_iter().enumerate() {
             let pattern = redact(pattern);
             if position < SHOWN_MAX {

@@ -16,7 +16,6 @@ pub(crate) mod steps;
 use hearsay_checkers::{Needs, OrderOfWrites, Properties, Reason, Semantics, Timing, UnknownChecker, Verdict, find};
 use hearsay_plan::steps::STEPS;
 use hearsay_plan::{FORBIDDEN_LOGS, PRELOAD, Plan};
-use hearsay_support::OrderBy;
 use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, LIMITS, MEMBERSHIP, MODEL_PROGRAM, RECOVERY, RESTARTS};
 
 use super::{Expectations, Run};
@@ -131,7 +130,7 @@ pub(crate) fn check_all(run: &Run<'_>, expect: &Expectations) -> Vec<JudgedVerdi
     let mut models = Vec::from_iter(expect);
     let position =
         |name: &str| RUN_MODELS.iter().position(|it| it.name == name && it.properties.needs == Needs::Records);
-    models.order_by_key(|(name, _)| position(name));
+    models.sort_by_key(|(name, _)| position(name));
     let threads = if run.case.history.operations.len() >= PARALLEL_OPERATIONS_MIN { MODELS_AT_ONCE } else { 1 };
     hearsay_support::parallel::map(&models, threads, |(model, expectation)| {
         let mut verdict = check(run, model, run.semantics());

@@ -2,7 +2,7 @@
 //! violation only with a failed test or with one of the campaign's exit codes.
 
 use hearsay_checkers::{Judgement, Reason, Verdict};
-use hearsay_support::{OrderBy, counted};
+use hearsay_support::counted;
 use hearsay_workloads::{COMMAND, CommandSpec, RESTARTS};
 
 use super::forbidden_logs::MATCH_TIMES;
@@ -32,7 +32,7 @@ pub(crate) fn unknown(checker: &str, explanation: Vec<String>) -> Verdict {
 /// Returns a violation that explains the first failure of each kind, or `None` without failures.
 pub(crate) fn violated(checker: &str, mut failures: Vec<Failure>) -> Option<Verdict> {
     const EXPLAINED_MAX: usize = 10;
-    failures.order_by_key(|failure| failure.time);
+    failures.sort_by_key(|failure| failure.time);
     let evidence = [(MATCH_TIMES[0].to_owned(), failures.first()?.time as f64 / 1e6)].into();
     let violations = failures.len() as u64;
     let mut verdict = Verdict { judgement: Judgement::Violated, violations, evidence, ..Verdict::new(checker) };

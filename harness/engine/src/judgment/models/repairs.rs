@@ -5,12 +5,14 @@
 //! may trigger a repair, so a witness counts only if its first read through each node reflects that add.
 //! A quorum read would merge the replicas and hide a stale one, so these reads use the level `one`.
 
+use std::collections::BTreeMap;
+
 use hearsay_checkers::record::{Datum, RecordedOperation};
 use hearsay_checkers::{Case, FaultWindow, Judgement, Outcome, Verdict};
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_plan::{Fault, Plan, separates_nodes};
-use hearsay_support::{NS_PER_MS, OrderBy, SortedMap};
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::{Level, Setting, WorkloadSpec};
 
 use crate::record::final_reads_from;
@@ -111,16 +113,16 @@ struct CollectionRun<'a> {
     plan: &'a Plan,
     faults: Vec<(&'a FaultWindow, &'a Fault)>,
     /// The workload's operations on each key, in the order of invocation.
-    uses: SortedMap<&'a str, Vec<RecordedOperation<'a>>>,
+    uses: BTreeMap<&'a str, Vec<RecordedOperation<'a>>>,
     final_reads: Vec<RecordedOperation<'a>>,
 }
 
 impl<'a> CollectionRun<'a> {
     fn of(plan: &'a Plan, case: &'a Case) -> Option<CollectionRun<'a>> {
         let healed = plan.faults.iter().filter(|it| plan.lasting_fault.as_ref() != Some(&it.id));
-        let planned: SortedMap<&String, &Fault> = healed.map(|it| (&it.id, &it.fault)).collect();
+        let planned: BTreeMap<&String, &Fault> = healed.map(|it| (&it.id, &it.fault)).collect();
         let faults = case.faults.iter().filter_map(|window| Some((window, *planned.get(&&window.id)?))).collect();
-        let mut run = CollectionRun { plan, faults, uses: SortedMap::new(), final_reads: Vec::new() };
+        let mut run = CollectionRun { plan, faults, uses: BTreeMap::new(), final_reads: Vec::new() };
 
         let load_ended = final_reads_from(case).unwrap_or(u64::MAX);
         let recording = case.recording.as_ref()?;
@@ -167,7 +169,7 @@ impl<'a> CollectionRun<'a> {
 
         let readers = Vec::from_iter(Load::from_plan(self.plan).readers().map(|(node, _)| node));
         let mut keys = Vec::from_iter(self.uses.values());
-        keys.order_by_key(|uses| uses.last().map(|last| last.began));
+        keys.sort_by_key(|uses| uses.last().map(|last| last.began));
 
         let newest = keys.into_iter().rev().filter_map(|uses| self.witness(uses, &readers));
         let mut witnesses = Vec::from_iter(newest.take(WITNESSES_MAX));
@@ -186,7 +188,7 @@ impl<'a> CollectionRun<'a> {
         let mut nodes = readers.to_vec();
         if let Some(&source) = readers.iter().chain(&self.plan.lost_nodes).find(|node| is_through(add, **node)) {
             let is_reached = |node: NodeId| !blocked.contains(&(Endpoint::Node(source), Endpoint::Node(node)));
-            nodes.order_by_key(|node| (is_reached(*node), *node == source));
+            nodes.sort_by_key(|node| (is_reached(*node), *node == source));
             // The only node that missed the add may be lost.
             nodes.first().filter(|node| self.plan.lost_nodes.is_empty() || !is_reached(**node))?;
         }

@@ -10,10 +10,11 @@ mod operations;
 mod replicas;
 mod views;
 
+use std::collections::BTreeSet;
+
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::{Judgement, Verdict};
 use hearsay_plan::{PRELOAD, Plan};
-use hearsay_support::SortedSet;
 use hearsay_workloads::{Expectation, MEMBERSHIP, RESTARTS};
 
 use super::models::forbidden_logs::first_match_time;
@@ -136,7 +137,7 @@ fn add_faults(plan: &Plan, faults: &[FaultReport], onset: &mut Onset, is_missed_
 
     onset.faults = Vec::from_iter(chosen.into_iter().map(|fault| fault.id.clone()));
     let planned = plan.faults.iter().filter(|planned| onset.faults.contains(&planned.id));
-    let kinds: SortedSet<&str> = planned.map(|planned| planned.fault.kind()).collect();
+    let kinds: BTreeSet<&str> = planned.map(|planned| planned.fault.kind()).collect();
     onset.fault_kinds = kinds.into_iter().map(str::to_owned).collect();
 }
 

@@ -1,12 +1,11 @@
 //! Finds the period of a violation from the operations that the clients recorded.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::record::Datum;
 use hearsay_checkers::{Outcome, Verdict};
 use hearsay_plan::Plan;
-use hearsay_support::{OrderBy, SortedSet};
 
 use super::{Located, moment};
 use crate::judgment::Run;
@@ -34,7 +33,7 @@ impl Access<'_> {
 
     /// Returns whether this read shows the result of another operation.
     fn shows(&self, other: &Access<'_>) -> bool {
-        let own: SortedSet<&u64> = self.values.iter().collect();
+        let own: BTreeSet<&u64> = self.values.iter().collect();
         other.values.iter().all(|value| own.contains(&value)) && (!other.values.is_empty() || self.values.is_empty())
     }
 }
@@ -64,9 +63,9 @@ pub(super) fn accesses<'r>(run: &'r Run<'_>, selects: impl Fn(&str) -> bool) -> 
 
 /// Locates a violation between the operations of its counterexample.
 pub(super) fn of_counterexample(run: &Run<'_>, verdict: &Verdict) -> Option<Located> {
-    let indexes: SortedSet<_> = verdict.operations.iter().collect();
+    let indexes: BTreeSet<_> = verdict.operations.iter().collect();
     let mut involved = Vec::from_iter(run.spans().iter().filter(|span| indexes.contains(&&span.index)));
-    involved.order_by_key(|span| span.time.start);
+    involved.sort_by_key(|span| span.time.start);
     let from = involved.first()?.time.start;
     let to = involved.iter().map(|span| span.time.end).max()?;
     let key = involved[0].key.filter(|key| involved.iter().all(|span| span.key == Some(*key) && span.steps.is_empty()));
@@ -98,7 +97,7 @@ fn of_wrong_read(run: &Run<'_>, key: &str, involved: &[&Span<'_>]) -> Option<Loc
         known.span.time.start <= read.span.time.start && read.span.time.end <= wrong.span.time.start
     };
     let later = all.iter().filter(|change| change.is_change() && change.span.time.start >= known.span.time.end);
-    let newer: SortedSet<&[u64]> = later.map(|change| change.values.as_slice()).collect();
+    let newer: BTreeSet<&[u64]> = later.map(|change| change.values.as_slice()).collect();
     let is_newer =
         |read: &Access<'_>| !wrong.is_list && read.values != wrong.values && newer.contains(&read.values.as_slice());
     let right = reads().filter(is_between).rfind(|read| read.shows(known) || is_newer(read)).unwrap_or(known).span;
@@ -125,9 +124,9 @@ fn of_wrong_read(run: &Run<'_>, key: &str, involved: &[&Span<'_>]) -> Option<Loc
 
 /// Locates differing replicas that no run has polled. The key whose last change is oldest has been wrong the longest.
 pub(super) fn of_last_changes(run: &Run<'_>, plan: &Plan) -> Option<Located> {
-    let keys: SortedSet<String> =
+    let keys: BTreeSet<String> =
         check_each_key(plan, run, CONVERGENCE, &run.options(CONVERGENCE)).into_iter().map(|(key, _)| key).collect();
-    let by_key = accesses(run, |key| keys.contains(&key.to_owned()));
+    let by_key = accesses(run, |key| keys.contains(key));
     let last_changes = by_key.iter().filter_map(|(key, all)| Some((*key, all.iter().rfind(|it| it.is_change())?.span)));
     let (key, change) = last_changes.min_by_key(|(_, change)| change.time.start)?;
     let from = change.time.start;

@@ -6,7 +6,6 @@ use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::{KindCount, Verdict};
 use hearsay_core::NodeId;
 use hearsay_plan::Plan;
-use hearsay_support::OrderBy;
 
 use super::operations::{Access, accesses};
 use super::{Located, moment};
@@ -26,7 +25,7 @@ const FLAPS_MIN: usize = 3;
 pub(super) fn locate(run: &Run<'_>, plan: &Plan, verdict: &mut Verdict, keeps_keys: bool) -> Vec<Located> {
     let mut keys = check_each_key(plan, run, CONVERGENCE, &run.options(CONVERGENCE));
     keys.retain(|(_, of_key)| !keeps_keys || of_key.explanation.first() == verdict.explanation.first());
-    keys.order_by_key(|(key, _)| key.len());
+    keys.sort_by_key(|(key, _)| key.len());
     keys.truncate(KEYS_MAX);
 
     let names = Vec::from_iter(keys.iter().map(|(key, _)| Some(key.as_str())));
@@ -41,7 +40,7 @@ pub(super) fn locate(run: &Run<'_>, plan: &Plan, verdict: &mut Verdict, keeps_ke
         Key { name: key, timeline: &timelines[&Some(key)], accesses: accesses.get(key)? }.locate(&has_restart)
     };
     let mut found = Vec::from_iter(keys.iter().filter_map(|(key, of_key)| Some((locate_key(key)?, of_key))));
-    found.order_by_key(|(located, _)| located.onset.from);
+    found.sort_by_key(|(located, _)| located.onset.from);
 
     let mut onsets = Vec::new();
     for (located, of_key) in found {

@@ -1,10 +1,11 @@
 //! Decides whether the delays of the machine overlap a failure and are long enough to explain it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use hearsay_checkers::{CheckOptions, Judgement, OpIndex, Outcome, Verdict};
 use hearsay_plan::Plan;
-use hearsay_support::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::{DataType, LIMITS, Setting};
 
 use super::failure::Failure;
@@ -75,9 +76,9 @@ fn has_holds(plan: &Plan) -> bool {
 }
 
 /// Returns the operations of each hold of a lock that a delay can have ended, from its `acquire` to its `release`.
-fn expired_holds(run: &Run<'_>, plan: &Plan) -> SortedSet<OpIndex> {
+fn expired_holds(run: &Run<'_>, plan: &Plan) -> BTreeSet<OpIndex> {
     let mut operations = Vec::from_iter(run.spans());
-    operations.order_by_key(|span| (span.process, span.key));
+    operations.sort_by_key(|span| (span.process, span.key));
     let is_expired = |hold: &&[&Span<'_>]| {
         let release = hold.iter().find(|span| span.f == "release" && span.outcome != Outcome::Fail);
         may_expire(run, plan, hold[0].time.start..release.map_or(run.records.delays.ended, |span| span.time.end))
@@ -95,7 +96,7 @@ fn undelayed_lag(run: &Run<'_>, model: &str, end: u64, is_strict: bool) -> Optio
     let bound = options.staleness_ms_max.map_or(SECOND, |bound_ms| (bound_ms * 1e6) as u64);
     let mut slack = 0;
     // For each key, the periods in which a read may lack a delayed write. A later write ends such a period.
-    let mut doubtful: SortedMap<_, Vec<Range<u64>>> = SortedMap::new();
+    let mut doubtful: BTreeMap<_, Vec<Range<u64>>> = BTreeMap::new();
     for write in run.spans().iter().filter(|span| span.f != "read" && span.outcome != Outcome::Fail) {
         let due = write.time.start..write.time.end + bound;
         let lost = delays.lost(due.start.saturating_sub(BACKLOG_MAX)..due.end);
@@ -114,7 +115,7 @@ fn undelayed_lag(run: &Run<'_>, model: &str, end: u64, is_strict: bool) -> Optio
         let begun = periods.partition_point(|period| period.start <= read.time.end);
         periods[..begun].last().is_some_and(|period| read.time.start <= period.end)
     };
-    let omitted: SortedSet<_> =
+    let omitted: BTreeSet<_> =
         run.spans().iter().filter(|it| it.f == "read").filter(is_doubtful).map(|it| it.index).collect();
     let staleness_ms_max = options.staleness_ms_max.map(|bound_ms| bound_ms + (slack / NS_PER_MS) as f64);
     let verdict =

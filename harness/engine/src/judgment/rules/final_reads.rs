@@ -4,13 +4,13 @@
 //! reads succeeded and the system had until `converge_within` to apply its writes.
 
 use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::{
     Case, CheckOptions, Judgement, LOSS_KINDS, Needs, Properties, Reason, Timing, Verdict, has_complete_final_polls,
     judge, lost_writes,
 };
 use hearsay_plan::Plan;
-use hearsay_support::{SortedMap, SortedSet};
 use hearsay_workloads::{DataType, WorkloadSpec};
 
 use crate::judgment::Run;
@@ -115,8 +115,8 @@ pub(super) fn require_every_node(case: &Case, verdict: &Verdict) -> Option<Verdi
     }
 
     let operations = case.recording.as_ref()?.operations().ok()?;
-    let mut adds: SortedMap<_, Vec<_>> = SortedMap::new();
-    let mut last_reads = SortedMap::new();
+    let mut adds: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let mut last_reads = BTreeMap::new();
     // A node that has left the cluster has no final reads.
     let from = final_reads_from(case);
     for operation in &operations.all {
@@ -134,7 +134,7 @@ pub(super) fn require_every_node(case: &Case, verdict: &Verdict) -> Option<Verdi
         if !read.is_ok() {
             continue;
         }
-        let elements: SortedSet<_> = elements.iter().collect();
+        let elements: BTreeSet<_> = elements.iter().collect();
         let earlier_adds = adds.get(&key).into_iter().flatten().filter(|add| add.ended < Some(read.began));
         let missing: Vec<_> = earlier_adds.filter(|add| !elements.contains(add.argument())).collect();
         let Some(first) = missing.first() else { continue };
@@ -163,7 +163,7 @@ fn lack_of_reads(run: &Run<'_>, needs_every_key: bool) -> Option<String> {
         return Some("The run ended before its final reads were complete".to_owned());
     };
     let has_read_logs = LazyCell::new(|| has_complete_final_polls(run.case));
-    let mut is_read = SortedMap::new();
+    let mut is_read = BTreeMap::new();
     for read in run.spans().iter().filter(|read| read.time.start >= from && read.f != "assign") {
         match read.f {
             "poll" => *is_read.entry("the logs").or_default() |= *has_read_logs,

@@ -43,11 +43,13 @@ impl Fixture {
 
     /// Returns a run with one driver, some checks, and faults at 10 and 20 nanoseconds.
     pub(crate) fn of_programs(checks: usize, model: &str) -> Fixture {
-        let mut spec = CommandSpec::default();
-        spec.run = vec![Vec::new()];
-        spec.check = vec![Vec::new(); checks];
-        spec.copies = 1;
-        spec.violation_codes = vec![1];
+        let spec = CommandSpec {
+            run: vec![Vec::new()],
+            check: vec![Vec::new(); checks],
+            copies: 1,
+            violation_codes: vec![1],
+            ..CommandSpec::default()
+        };
         let faults = [10, 20].map(|from| FaultWindow { id: String::new(), name: String::new(), from, to: from + 5 });
         let mut fixture = Fixture::new("subject: etcd\nworkload: {register: {}}\nphases: {warmup: 1s}", "");
         fixture.plan.workload = WorkloadSpec::Command(CommandWorkload::new(spec, "/".into()).into());

@@ -6,7 +6,6 @@
 use hearsay_checkers::record::{Datum, Process, Record};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Verdict, judge};
 use hearsay_plan::Plan;
-use hearsay_support::OrderBy;
 use hearsay_workloads::DataKind;
 
 use crate::judgment::Run;
@@ -48,6 +47,6 @@ fn with_joins(plan: &Plan, case: &Case) -> Option<Case> {
         }
     }
 
-    recording.records.order_by_key(|record| record.time);
+    recording.records.sort_by_key(|record| record.time);
     (recording.records.len() > length).then(|| Case { recording: Some(recording), ..Case::default() })
 }

@@ -8,14 +8,14 @@
 //! A violation remains if a node returns a result that no neighbor has returned. It also remains if all nodes lack a
 //! write that the lost node must have.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::record::{Datum, RecordedOperation};
 use hearsay_checkers::{Case, EventType, Judgement, READ_DIFFERS, Reason, Verdict, judge, lost_writes};
 use hearsay_core::NodeId;
 use hearsay_plan::{PRELOAD, Preload};
-use hearsay_support::{NS_PER_MS, OrderBy, SortedMap, SortedSet};
+use hearsay_support::NS_PER_MS;
 
 use super::final_reads::{checks_commits, only_lacks_data, require_every_node};
 use crate::facts::{Defect, Findings, RecoveryFacts};
@@ -65,7 +65,7 @@ pub(super) fn stale_lost_replica(run: &Run<'_>, verdict: &Verdict) -> Option<Ver
     });
     let Some((proof, case)) = proof else { return Some(withdraw(verdict, neighbors, ADVICE)) };
 
-    let reliable = SortedSet::from_iter(spans(&case).iter().filter(|span| span.is_ok()).map(|span| span.index));
+    let reliable = BTreeSet::from_iter(spans(&case).iter().filter(|span| span.is_ok()).map(|span| span.index));
     let cites_doubt = verdict.operations.iter().any(|index| !reliable.contains(index));
     cites_doubt.then(|| Verdict { explanation: proof.explanation, operations: proof.operations, ..verdict.clone() })
 }
@@ -97,7 +97,7 @@ fn proves_preload_defect(run: &Run<'_>, verdict: &Verdict, neighbors: &BTreeSet<
 fn spread_until(run: &Run<'_>) -> Option<u64> {
     let limit = run.plan?.phases.converge_within_ms * NS_PER_MS;
     let mut faults = Vec::from_iter(&run.case.faults);
-    faults.order_by_key(|fault| fault.from);
+    faults.sort_by_key(|fault| fault.from);
 
     let mut calm_since = 0;
     let mut until = 0;
@@ -127,8 +127,8 @@ fn without_late_writes(mut case: Case, from: u64, facts: &RecoveryFacts, spread_
     let recording = case.recording.as_mut()?;
     let operations = recording.operations().ok()?.all;
     let (reads, earlier): (Vec<_>, Vec<_>) = operations.iter().partition(|it| it.invoked_at() >= Some(from));
-    let reads = SortedSet::from_iter(reads.into_iter().map(request_of));
-    let lost = SortedSet::from_iter(facts.lost.iter().map(NodeId::to_string));
+    let reads = BTreeSet::from_iter(reads.into_iter().map(request_of));
+    let lost = BTreeSet::from_iter(facts.lost.iter().map(NodeId::to_string));
 
     let late = earlier.into_iter().filter(|write| {
         // A single lost node has the writes that it acknowledged.
@@ -136,7 +136,7 @@ fn without_late_writes(mut case: Case, from: u64, facts: &RecoveryFacts, spread_
         let is_late = write.is_ok() && write.ended_at() >= Some(spread_until);
         is_late && !is_own && !reads.contains(&request_of(write))
     });
-    let late = SortedSet::from_iter(late.filter_map(|write| Some(write.completion?.index)));
+    let late = BTreeSet::from_iter(late.filter_map(|write| Some(write.completion?.index)));
     for it in recording.records.iter_mut().filter(|record| late.contains(&record.index)) {
         it.kind = EventType::Info;
     }
@@ -156,7 +156,7 @@ enum Agreement {
 
 /// Returns the case without the reads that a lost node can explain, or `None` if no final read would remain.
 fn without_doubtful_reads(case: &Case, from: u64, neighbors: &BTreeSet<NodeId>, agreement: Agreement) -> Option<Case> {
-    let neighbors = SortedSet::from_iter(neighbors.iter().map(NodeId::to_string));
+    let neighbors = BTreeSet::from_iter(neighbors.iter().map(NodeId::to_string));
     let mut reliable = case.clone();
     if let Some((recording, copy)) = case.recording.as_ref().zip(reliable.recording.as_mut()) {
         let operations = recording.operations().ok()?.all;
@@ -169,7 +169,7 @@ fn without_doubtful_reads(case: &Case, from: u64, neighbors: &BTreeSet<NodeId>, 
         let doubts = find_doubts(&Vec::from_iter(attempts), &neighbors, agreement)?;
         let doubtful = operations.iter().zip(doubts).filter(|(_, is_doubtful)| *is_doubtful);
         let records = doubtful.flat_map(|(read, _)| [Some(read.invocation), read.completion]).flatten();
-        let removed = SortedSet::from_iter(records.map(|record| record.index));
+        let removed = BTreeSet::from_iter(records.map(|record| record.index));
         copy.records.retain(|record| !removed.contains(&record.index));
     } else {
         let attempts = case.history.operations.iter().map(|it| Attempt {
@@ -199,18 +199,18 @@ struct Attempt<'a, Q, R> {
 /// Any node may forward a read to a neighbor, so a node is doubtful if its last result equals a result of a neighbor.
 fn find_doubts<Q: Ord, R: Ord>(
     attempts: &[Attempt<'_, Q, R>],
-    neighbors: &SortedSet<String>,
+    neighbors: &BTreeSet<String>,
     agreement: Agreement,
 ) -> Option<Vec<bool>> {
-    let mut last_results: SortedMap<&Q, SortedMap<&str, &R>> = SortedMap::new();
-    let mut of_neighbors = SortedSet::new();
+    let mut last_results: BTreeMap<&Q, BTreeMap<&str, &R>> = BTreeMap::new();
+    let mut of_neighbors = BTreeSet::new();
     for read in attempts.iter().filter(|attempt| attempt.is_final) {
         let Some(result) = &read.result else { continue };
         last_results.entry(&read.request).or_default().insert(read.node, result);
         of_neighbors.extend(neighbors.contains(read.node).then_some((&read.request, result)));
     }
 
-    let reliable_nodes = SortedMap::from_iter(last_results.iter().map(|(request, results)| {
+    let reliable_nodes = BTreeMap::from_iter(last_results.iter().map(|(request, results)| {
         let agree = agreement == Agreement::Trusted && results.values().min() == results.values().max();
         let candidates = results.iter().filter(|(node, _)| !neighbors.contains(**node));
         let reliable = candidates.filter(|(_, result)| agree || !of_neighbors.contains(&(*request, **result)));

@@ -1,10 +1,10 @@
 //! Checks a model again on a part of a run.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Needs, OpIndex, Operation, Outcome, Verdict};
 use hearsay_plan::Measure;
-use hearsay_support::SortedSet;
 use hearsay_workloads::Expectation;
 
 use super::Rule;
@@ -41,7 +41,7 @@ pub(super) fn record_before(run: &Run<'_>, end: u64) -> RunRecord<'static> {
 }
 
 /// Returns a record before `end` in which some operations have failed.
-pub(super) fn record_without(run: &Run<'_>, end: u64, omitted: &SortedSet<OpIndex>) -> Option<RunRecord<'static>> {
+pub(super) fn record_without(run: &Run<'_>, end: u64, omitted: &BTreeSet<OpIndex>) -> Option<RunRecord<'static>> {
     let mut record = record_before(run, end);
     let Case { history, recording, .. } = record.case.as_mut()?.to_mut();
     history.operations.retain(|operation| !omitted.contains(&operation.index));

@@ -5,8 +5,6 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_support::SortedSet;
-
 use super::markers::{CRASH_MARKERS, FATAL_WORDS, PYTHON_TRACEBACK};
 
 /// The number of final lines that are searched, which bounds the memory for very short lines.
@@ -130,7 +128,7 @@ fn causes(lines: &[&str]) -> Vec<usize> {
     let with_rank = |rank| (0..lines.len()).filter(move |&index| ranks[index] == Some(rank));
     let latest = |rank| {
         // Repetitions of a message differ only in numbers, such as the time.
-        let mut seen = SortedSet::new();
+        let mut seen = BTreeSet::new();
         let is_new = move |&index: &usize| seen.insert(lines[index].replace(|c: char| c.is_ascii_digit(), ""));
         with_rank(rank).rev().filter(is_new).take(MESSAGES_PER_RANK)
     };

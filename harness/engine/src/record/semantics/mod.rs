@@ -16,10 +16,12 @@ use write_order::orders_writes_by_time;
 
 /// Returns the sessions of a run and the knowledge about its order of writes.
 pub(crate) fn derive_semantics(plan: &Plan, case: &Case, records: &Records) -> Semantics {
-    let mut semantics = Semantics::default();
-    semantics.sessions = sessions::sessions(plan, case, records);
-    semantics.real_time_writes = orders_writes_by_time(plan);
-    semantics.clock_faults = write_order::clock_faults(plan, case);
+    let mut semantics = Semantics {
+        sessions: sessions::sessions(plan, case, records),
+        real_time_writes: orders_writes_by_time(plan),
+        clock_faults: write_order::clock_faults(plan, case),
+        ..Semantics::default()
+    };
     if plan.subject.as_ref().is_none_or(|subject| subject.write_order() == WriteOrder::Version) {
         semantics.versions = records.versions.clone();
     }

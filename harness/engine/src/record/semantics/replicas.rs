@@ -8,7 +8,7 @@ use hearsay_core::Key;
 use hearsay_faults::{ActiveFaults, Endpoint, Fault};
 use hearsay_plan::subject::Deletes;
 use hearsay_plan::{Plan, Subject, separates_nodes, topology_at_end};
-use hearsay_support::{NS_PER_MS, SortedMap};
+use hearsay_support::NS_PER_MS;
 
 use super::write_order::clocks_by_node;
 use crate::record::Records;
@@ -30,7 +30,7 @@ pub(crate) fn facts_of<'a>(plan: &Plan, case: &Case, records: &Records, semantic
         return facts;
     }
 
-    let mut skipped: SortedMap<_, _> = plan.faults.iter().map(|planned| (&planned.id, &planned.fault)).collect();
+    let mut skipped: BTreeMap<_, _> = plan.faults.iter().map(|planned| (&planned.id, &planned.fault)).collect();
     // A lost node is never repaired.
     for window in case.faults.iter().filter(|window| plan.lasting_fault.as_ref() != Some(&window.id)) {
         let Some(fault) = skipped.remove(&window.id) else { continue };

@@ -4,12 +4,11 @@
 //! if the client's process or connection was discarded together with any session token in it.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::{Case, OpIndex, Outcome, ProcessId};
 use hearsay_plan::Plan;
 use hearsay_plan::subject::{Client, SessionScope};
-use hearsay_support::{SortedMap, SortedSet};
 
 use crate::record::{Records, ReplyError, Span, spans};
 use crate::schedule::Load;
@@ -70,14 +69,14 @@ pub fn likely_sessions(case: &Case) -> BTreeMap<OpIndex, ProcessId> {
     const SAMPLED: usize = 32;
 
     let steps = steps(case);
-    let mut first_steps = SortedMap::new();
-    let mut last_steps = SortedMap::new();
+    let mut first_steps = BTreeMap::new();
+    let mut last_steps = BTreeMap::new();
     for step in &steps {
         first_steps.entry(process_of(step)).or_insert(step.index);
         last_steps.insert(process_of(step), step);
     }
 
-    let mut successors: SortedMap<u64, usize> = SortedMap::new();
+    let mut successors: BTreeMap<u64, usize> = BTreeMap::new();
     for retired in last_steps.values().filter(|step| step.outcome == Outcome::Info).take(SAMPLED) {
         let later = first_steps.iter().filter(|(_, first)| **first > retired.index).map(|(process, _)| process);
         for process in later.filter(|process| **process > process_of(retired)) {
@@ -89,10 +88,10 @@ pub fn likely_sessions(case: &Case) -> BTreeMap<OpIndex, ProcessId> {
         let previous = |process: u64| last_steps.get(&process.checked_sub(slots)?);
         first_steps.iter().all(|(process, first)| previous(*process).is_none_or(|last| last.index < *first))
     };
-    let candidates = SortedSet::from_iter(successors.into_iter().map(|(slots, count)| (Reverse(count), slots)));
+    let candidates = BTreeSet::from_iter(successors.into_iter().map(|(slots, count)| (Reverse(count), slots)));
     let Some((_, slots)) = candidates.into_iter().find(|it| is_sequential(it.1)) else { return BTreeMap::new() };
 
-    let mut sessions = SortedMap::new();
+    let mut sessions = BTreeMap::new();
     for process in first_steps.keys().copied() {
         let is_retired = |previous: &u64| last_steps.get(previous).is_some_and(|last| last.outcome == Outcome::Info);
         if let Some(previous) = process.checked_sub(slots).filter(is_retired) {
@@ -112,11 +111,11 @@ fn group(
     let slots = Load::from_plan(plan).slots();
     let first_reader = plan.sessions();
     let mut highest = steps.iter().map(|step| process_of(step)).max().unwrap_or(0);
-    let mut open = SortedMap::new();
-    let mut used = SortedSet::new();
+    let mut open = BTreeMap::new();
+    let mut used = BTreeSet::new();
     let mut sessions = BTreeMap::new();
     // The clients that were waiting for a shared program when it ended, and have not continued yet.
-    let mut interrupted = SortedSet::new();
+    let mut interrupted = BTreeSet::new();
     for step in steps {
         // Each round of final reads has new clients, which matters if they can hold a session token.
         let slot = process_of(step) % slots;

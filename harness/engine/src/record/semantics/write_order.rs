@@ -8,7 +8,7 @@ use hearsay_core::Conflict;
 use hearsay_faults::{ActiveFaults, Fault};
 use hearsay_plan::subject::WriteOrder;
 use hearsay_plan::{Plan, PlannedFault};
-use hearsay_support::{NS_PER_MS, SortedMap, SortedSet};
+use hearsay_support::NS_PER_MS;
 use hearsay_workloads::DataKind;
 
 use crate::record::{Observation, final_reads_from};
@@ -39,7 +39,7 @@ pub(crate) fn orders_writes_by_time(plan: &Plan) -> bool {
 
 /// Returns the period and the size of each clock fault that was injected.
 pub(super) fn clock_faults(plan: &Plan, case: &Case) -> Vec<ClockFault> {
-    let windows: SortedMap<&str, _> = case.faults.iter().map(|window| (window.id.as_str(), window)).collect();
+    let windows: BTreeMap<&str, _> = case.faults.iter().map(|window| (window.id.as_str(), window)).collect();
     let is_pause = |planned: &&PlannedFault| !ActiveFaults::combined([&planned.fault]).paused.is_empty();
     let pauses: Vec<_> =
         plan.faults.iter().filter(is_pause).filter_map(|pause| windows.get(pause.id.as_str())).collect();
@@ -77,7 +77,7 @@ pub(crate) fn clocks_by_node(plan: &Plan, case: &Case, semantics: &Semantics) ->
         return None;
     }
     // `semantics` lists the injected clock faults in the order of the plan.
-    let injected: SortedSet<_> = case.faults.iter().map(|window| &window.id).collect();
+    let injected: BTreeSet<_> = case.faults.iter().map(|window| &window.id).collect();
     let skews = plan.faults.iter().filter_map(|planned| match &planned.fault {
         Fault::Clock { clocks } if injected.contains(&planned.id) => Some(clocks),
         _ => None,
@@ -96,13 +96,13 @@ pub(crate) fn clocks_by_node(plan: &Plan, case: &Case, semantics: &Semantics) ->
 pub(super) fn lowest_versions(plan: &Plan, case: &Case, semantics: &Semantics) -> Option<BTreeMap<OpIndex, u64>> {
     let start = semantics.start_version?;
     let clocks = clocks_by_node(plan, case, semantics)?;
-    let restarts: SortedSet<_> =
+    let restarts: BTreeSet<_> =
         plan.faults.iter().filter(|planned| planned.fault.restarts()).map(|planned| &planned.id).collect();
     let has_restart = |from, to| {
         case.faults.iter().any(|window| restarts.contains(&window.id) && from <= window.to && window.from <= to)
     };
 
-    let mut first_uses = SortedMap::new();
+    let mut first_uses = BTreeMap::new();
     let lowest = |change: &Operation| {
         let node = change.node.as_deref()?.strip_prefix('n')?.parse().ok()?;
         let end = change.acknowledged();
@@ -142,7 +142,7 @@ pub(super) fn replacements(observations: &[Observation]) -> BTreeMap<String, Vec
                 }
             }
             Observation::Answer { node, added, removed, .. } if !running.insert(*node) => {
-                let removed: SortedMap<_, _> = values(removed).collect();
+                let removed: BTreeMap<_, _> = values(removed).collect();
                 for (key, newer) in values(added) {
                     replacements.entry(key.clone()).or_default().extend(removed.get(key).map(|older| (*older, newer)));
                 }
@@ -162,7 +162,7 @@ pub(super) fn final_values(plan: &Plan, case: &Case) -> BTreeMap<String, u64> {
     if !keeps_disks {
         return BTreeMap::new();
     }
-    let mut agreed = SortedMap::new();
+    let mut agreed = BTreeMap::new();
     let reads = case.history.operations.iter().filter(|it| it.f == Function::Read && it.outcome == Outcome::Ok);
     for read in reads.filter(|read| read.invoked >= from) {
         agreed.entry(&read.key).or_insert(read.value).take_if(|value| Some(*value) != read.value);

@@ -11,7 +11,6 @@ use hearsay_core::dissemination::MessageId;
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, Key, Level, NodeId, Value};
 use hearsay_node::client::ClientConnection;
 use hearsay_sim::lanes::{FIRST, Pair};
-use hearsay_support::OrderBy;
 
 use crate::bench::local_cluster::LocalCluster;
 
@@ -155,7 +154,7 @@ async fn measure_pairs(first: &ClientConnection, away: &ClientConnection, to_wri
     }
     result.half_back_ms = begun.elapsed().as_secs_f64() * 1e3;
 
-    result.metadata_ms.order_by(f64::total_cmp);
-    result.data_ms.order_by(f64::total_cmp);
+    result.metadata_ms.sort_by(f64::total_cmp);
+    result.data_ms.sort_by(f64::total_cmp);
     Ok(result)
 }

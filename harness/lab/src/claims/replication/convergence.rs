@@ -7,9 +7,10 @@
 //! In a second experiment, a coordinator fails permanently while a replica is down. Its hints are
 //! lost, but Merkle exchanges among the others still repair the replica.
 
+use std::collections::BTreeMap;
+
 use hearsay_checkers::FinalState;
 use hearsay_core::{ClusterConfig, Hints, Level, NodeId, ReadRepair};
-use hearsay_support::SortedMap;
 
 use super::campaign_runs::{Measurements, Run, Variant, no_problems_figure, run_variants};
 use super::scenario::{ScenarioCluster, cluster_of, keys, value};
@@ -137,7 +138,7 @@ fn measure_convergence(run: &Run) -> Convergence {
 
 /// Returns the number of keys, and the number of replicas that lack the newest version.
 pub(super) fn stale_replicas(state: &FinalState) -> (u64, u64) {
-    let mut by_key: SortedMap<&str, Vec<(u64, Option<u64>)>> = SortedMap::new();
+    let mut by_key: BTreeMap<&str, Vec<(u64, Option<u64>)>> = BTreeMap::new();
     for entry in &state.entries {
         by_key.entry(&entry.key).or_default().push((entry.stamp, entry.value));
     }

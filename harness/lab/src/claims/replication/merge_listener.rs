@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use hearsay_core::{Key, Level, LocalEntry, NodeId};
-use hearsay_support::SortedMap;
 
 use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
@@ -102,7 +101,7 @@ fn section(options: &Options, read_all: bool) -> Result<Section, String> {
 
 /// Returns the newest records that each store lacks.
 fn lacking(stores: &Stores) -> BTreeMap<NodeId, Amount> {
-    let mut newest: SortedMap<&Key, &LocalEntry> = SortedMap::new();
+    let mut newest: BTreeMap<&Key, &LocalEntry> = BTreeMap::new();
     for (key, entry) in stores.values().flatten() {
         let current = newest.entry(key).or_insert(entry);
         if (entry.stamp, &entry.value) > (current.stamp, &current.value) {

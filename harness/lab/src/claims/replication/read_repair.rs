@@ -1,8 +1,9 @@
 //! Claim 5: after a replica misses writes, reading some keys at level ALL repairs exactly those
 //! keys.
 
+use std::collections::BTreeSet;
+
 use hearsay_core::{ClusterConfig, Key, Level, NodeId, ReadRepair};
-use hearsay_support::SortedSet;
 
 use super::scenario::{ScenarioCluster, cluster_of, keys, value};
 use crate::claims::{Claim, Figure, Measured, Options, Section};
@@ -121,7 +122,7 @@ fn run_scenario(options: &Options, read_repair: ReadRepair) -> Result<(StaleCoun
 fn stale(scenario: &mut ScenarioCluster, read_keys: &[Key]) -> Result<StaleCounts, String> {
     let newest = scenario.scan(N1)?;
     let on_n3 = scenario.scan(N3)?;
-    let read_keys: SortedSet<&Key> = read_keys.iter().collect();
+    let read_keys: BTreeSet<&Key> = read_keys.iter().collect();
     let stale = newest.iter().filter(|(key, entry)| on_n3.get(*key) != Some(*entry));
     let (read, others): (Vec<&Key>, Vec<&Key>) = stale.map(|(key, _)| key).partition(|key| read_keys.contains(key));
     Ok(StaleCounts { read: read.len(), others: others.len() })

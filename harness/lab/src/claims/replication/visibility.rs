@@ -15,7 +15,6 @@ use hearsay_checkers::Staleness;
 use hearsay_core::NodeId;
 use hearsay_plan::{Plan, PlannedOperation, campaign, make_plan};
 use hearsay_sim::{Settings, simulate};
-use hearsay_support::OrderBy;
 use hearsay_workloads::Action;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
@@ -140,7 +139,7 @@ fn predict(quorums: Quorums, choice: Choice) -> Curve {
 
         // S alone is independent of the other delays, so it orders the remote replicas at random.
         let mut replicas: [usize; REPLICAS] = std::array::from_fn(|at| at);
-        replicas.order_by_key(|at| match choice {
+        replicas.sort_by_key(|at| match choice {
             Choice::Fastest => r[*at] + s[*at],
             Choice::Random => s[*at],
         });

@@ -1,7 +1,6 @@
 //! Applies the overrides to the tree of a campaign, and parses the result.
 
 use hearsay_faults::reading::{Key, Mistake, Mistakes, Node, Place, Value};
-use hearsay_support::OrderBy;
 
 use super::paths::{FIXED_KEYS, Paths, Step, assign, dotted, entry, switched_workload};
 use crate::campaign::load::{Source, find, load};
@@ -51,7 +50,7 @@ fn load_edited(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Re
     }
     let mut resolved = editor.resolve(&nested, &editor.parameters()?)?;
     // Expectations come last, because the derived ones depend on the other keys.
-    resolved.order_by_key(|(_, path)| (path[0].name == "expect", path.len()));
+    resolved.sort_by_key(|(_, path)| (path[0].name == "expect", path.len()));
     for (index, path) in resolved {
         if path[0].name == "expect" {
             editor.write_derived_expectations(index)?;

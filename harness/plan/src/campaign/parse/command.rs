@@ -14,11 +14,13 @@ use crate::campaign::keys::workload::COMMAND_KEYS;
 pub(super) fn read_command_workload(node: &Node, directory: &Path, reader: &mut Reader) -> Option<ParsedWorkload> {
     let fields = reader.section(node, COMMAND, COMMAND_KEYS)?;
     // The reader notes each invalid value, so its default never reaches a campaign.
-    let mut spec = CommandSpec::default();
-    spec.run = read_commands(&fields, "run", reader).unwrap_or_default();
-    spec.check = read_commands(&fields, "check", reader).unwrap_or_default();
-    spec.copies = fields.number("copies", reader).unwrap_or_default();
-    spec.repeat = fields.flag("repeat", reader).unwrap_or_default();
+    let mut spec = CommandSpec {
+        run: read_commands(&fields, "run", reader).unwrap_or_default(),
+        check: read_commands(&fields, "check", reader).unwrap_or_default(),
+        copies: fields.number("copies", reader).unwrap_or_default(),
+        repeat: fields.flag("repeat", reader).unwrap_or_default(),
+        ..CommandSpec::default()
+    };
     let default_stop = if spec.repeat { DriverStop::Wait } else { DriverStop::Signal };
     spec.stop = fields.get("stop").and_then(|_| fields.word("stop", reader)).unwrap_or(default_stop);
     spec.role = fields.get("role").and_then(|node| reader.text(node, "role", "the name of a role")).map(str::to_owned);

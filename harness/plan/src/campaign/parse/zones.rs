@@ -42,7 +42,6 @@ pub(super) fn read_zones(
     let zones = Zones {
         list: nodes.into_iter().zip(latencies).enumerate().map(zone).collect(),
         failover_ms: fields.optional_number("failover", reader)?,
-        ..Zones::default()
     };
     config.near_neighbors = fields.number_or("near_neighbors", config.near_neighbors, reader)?;
 

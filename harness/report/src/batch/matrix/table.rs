@@ -1,8 +1,9 @@
 //! Lays out a matrix as a table, which the text, Markdown and HTML reports share.
 
+use std::collections::BTreeSet;
+
 use comfy_table::presets;
 use hearsay_engine::exit::Outcome;
-use hearsay_support::SortedSet;
 use unicode_width::UnicodeWidthStr;
 
 use super::{Cell, Configuration, Matrix};
@@ -94,7 +95,7 @@ impl<'a> Table<'a> {
         }
 
         let has_several_campaigns = all.iter().any(|row| row.campaign != all[0].campaign);
-        let models: SortedSet<&str> = all.iter().flat_map(|row| row.models.keys().map(String::as_str)).collect();
+        let models: BTreeSet<&str> = all.iter().flat_map(|row| row.models.keys().map(String::as_str)).collect();
         let keys = has_several_campaigns.then_some("campaign").into_iter().chain(axes.iter().copied());
         let model_headings =
             models.iter().map(|model| if *model == "availability" { "availability-check" } else { model });

@@ -25,7 +25,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant, SystemTime};
 
 use hearsay_plan::disk::Semantics;
-use hearsay_support::SortedMap;
 use nix::errno::Errno;
 use nix::libc;
 
@@ -118,10 +117,10 @@ pub(super) struct Volume {
     dirty: BTreeMap<Ino, DirtyFile>,
     /// The keys of `dirty`, ordered by the time at which they became dirty.
     writeback_queue: BTreeSet<(Duration, Ino)>,
-    inode_states: SortedMap<Ino, InodeState>,
+    inode_states: BTreeMap<Ino, InodeState>,
     /// The inodes of the cached tree that have no links.
     unlinked: BTreeSet<Ino>,
-    handles: SortedMap<HandleId, Handle>,
+    handles: BTreeMap<HandleId, Handle>,
     next_ino: Ino,
     next_handle: HandleId,
     /// The number of pages that the cached tree occupies.
@@ -153,9 +152,9 @@ impl Volume {
             journal: Journal::default(),
             dirty: BTreeMap::new(),
             writeback_queue: BTreeSet::new(),
-            inode_states: SortedMap::new(),
+            inode_states: BTreeMap::new(),
             unlinked: BTreeSet::new(),
-            handles: SortedMap::new(),
+            handles: BTreeMap::new(),
             next_ino: ROOT + 1,
             next_handle: 0,
             allocated_pages: 0,

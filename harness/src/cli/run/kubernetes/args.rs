@@ -60,14 +60,16 @@ pub(crate) struct KubernetesArgs {
 
 impl KubernetesArgs {
     pub(super) fn settings(&self) -> Settings {
-        let mut settings = Settings::default();
-        settings.image = self.image.clone().expect("clap requires an image");
-        settings.context = self.context.clone();
-        settings.namespace = self.namespace.clone();
-        settings.millicores = self.millicores;
-        settings.memory = self.memory.clone();
-        settings.start_timeout = self.start_timeout;
-        settings.abandon_after = self.abandon_after;
+        let mut settings = Settings {
+            image: self.image.clone().expect("clap requires an image"),
+            context: self.context.clone(),
+            namespace: self.namespace.clone(),
+            millicores: self.millicores,
+            memory: self.memory.clone(),
+            start_timeout: self.start_timeout,
+            abandon_after: self.abandon_after,
+            ..Settings::default()
+        };
         settings.patch.clone_from(&self.patch);
         settings
     }

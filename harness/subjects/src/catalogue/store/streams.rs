@@ -1,6 +1,7 @@
 //! The operations that expose the order of changes: watches, revisions and logs.
 
-use hearsay_support::{OrderBy, SortedMap};
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use super::Flaw;
@@ -15,9 +16,9 @@ const DISPATCH_MS: u64 = 2;
 #[derive(Default)]
 pub(super) struct Consumer {
     /// The number of versions of each key that watches have delivered.
-    delivered: SortedMap<String, usize>,
+    delivered: BTreeMap<String, usize>,
     /// The node that serves each key's open stream.
-    streams: SortedMap<String, u64>,
+    streams: BTreeMap<String, u64>,
 }
 
 impl Consumer {
@@ -39,7 +40,7 @@ impl Consumer {
         match node.store.flaw {
             Some(Flaw::OmitsDeletes) => events.retain(|event| !event.value.is_null()),
             Some(Flaw::ReordersEvents) => {
-                events.order_by_key(|event| event.time_ms + if event.node == node.index { 0 } else { DISPATCH_MS });
+                events.sort_by_key(|event| event.time_ms + if event.node == node.index { 0 } else { DISPATCH_MS });
             }
             Some(Flaw::CoalescesEvents) => {
                 let batches = events.chunk_by(|earlier, later| later.time_ms < earlier.time_ms + DISPATCH_MS);

@@ -3,7 +3,8 @@
 //! A transaction reads from a snapshot and buffers its writes. It aborts if it has writes and a row
 //! that it used has changed. Most flaws omit one part of this protocol.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use super::node::{Node, Reply};
@@ -80,9 +81,9 @@ struct Transaction<'a> {
     snapshot: u64,
     began_ms: u64,
     /// The revision of each row that was read.
-    reads: SortedMap<&'a str, u64>,
+    reads: BTreeMap<&'a str, u64>,
     /// The replaced revision and the new value of each row that was written.
-    writes: SortedMap<&'a str, (u64, Value)>,
+    writes: BTreeMap<&'a str, (u64, Value)>,
     changes: Vec<(&'a str, Change<'a>)>,
 }
 
@@ -93,8 +94,8 @@ impl<'a> Transaction<'a> {
             is_read_only: request.is_read(),
             snapshot: node.storage().revision,
             began_ms: node.store.now_ms(),
-            reads: SortedMap::new(),
-            writes: SortedMap::new(),
+            reads: BTreeMap::new(),
+            writes: BTreeMap::new(),
             changes: Vec::new(),
         }
     }

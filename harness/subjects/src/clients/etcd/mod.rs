@@ -10,13 +10,14 @@
 mod locks;
 mod watches;
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_engine::ReplyError;
-use hearsay_support::{SortedMap, SortedSet};
 use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use serde_json::{Value, json};
@@ -42,18 +43,18 @@ const UNAUTHENTICATED: u64 = 16;
 #[derive(Debug)]
 pub(super) struct Etcd {
     endpoints: Endpoints,
-    open: SortedMap<NodeId, Http>,
+    open: BTreeMap<NodeId, Http>,
     /// The authentication token from each node. Tokens outlive connections, because authenticating
     /// is slow and needs a quorum.
-    tokens: SortedMap<NodeId, HeaderValue>,
+    tokens: BTreeMap<NodeId, HeaderValue>,
     /// The state of the watch on each key.
-    watches: SortedMap<String, Watch>,
+    watches: BTreeMap<String, Watch>,
     /// The task that renews the lease of each lock that this client holds.
-    renewals: SortedMap<String, Task<()>>,
+    renewals: BTreeMap<String, Task<()>>,
 }
 
 /// The values of several keys, and comparisons that hold as long as none of the keys changes.
-type Snapshot = (SortedMap<String, Value>, Vec<Value>);
+type Snapshot = (BTreeMap<String, Value>, Vec<Value>);
 
 /// Parses the bytes that a key stores.
 type Parse = fn(Vec<u8>) -> Result<Value, Answer>;
@@ -62,10 +63,10 @@ impl Etcd {
     pub(super) fn new(endpoints: Endpoints) -> Etcd {
         Etcd {
             endpoints,
-            open: SortedMap::new(),
-            tokens: SortedMap::new(),
-            watches: SortedMap::new(),
-            renewals: SortedMap::new(),
+            open: BTreeMap::new(),
+            tokens: BTreeMap::new(),
+            watches: BTreeMap::new(),
+            renewals: BTreeMap::new(),
         }
     }
 
@@ -119,7 +120,7 @@ impl Etcd {
         let parse: Parse = if request.data == "list" { parse_list } else { parse_stored };
         let (mut values, compare) = self.snapshot(node, steps.iter().map(|step| step.key).collect(), parse).await?;
         let mut results = Vec::new();
-        let mut changed = SortedSet::new();
+        let mut changed = BTreeSet::new();
         for step in steps {
             let stored = values.get_mut(step.key).expect("the snapshot has the key of every step");
             results.push(step.completed(stored));
@@ -148,20 +149,20 @@ impl Etcd {
     async fn transfer(&mut self, node: NodeId, transfer: &Value) -> Result<Answer, Answer> {
         let from = transfer[0].as_str().unwrap_or_default();
         let to = transfer[1].as_str().unwrap_or_default();
-        let (found, compare) = self.snapshot(node, SortedSet::from_iter([from, to]), parse_balance).await?;
+        let (found, compare) = self.snapshot(node, BTreeSet::from_iter([from, to]), parse_balance).await?;
         let amount = if from == to { 0 } else { transfer[2].as_i64().unwrap_or(0) };
         let balance = |account: &str, change: i64| found[account].as_i64().unwrap_or(0).saturating_add(change).into();
-        let changed = SortedMap::from_iter([(from, balance(from, -amount)), (to, balance(to, amount))]);
+        let changed = BTreeMap::from_iter([(from, balance(from, -amount)), (to, balance(to, amount))]);
         self.write_if(node, &compare, changed, Value::Null).await
     }
 
     /// Reads several keys atomically.
-    async fn snapshot(&mut self, node: NodeId, keys: SortedSet<&str>, parse: Parse) -> Result<Snapshot, Answer> {
+    async fn snapshot(&mut self, node: NodeId, keys: BTreeSet<&str>, parse: Parse) -> Result<Snapshot, Answer> {
         let ranges: Vec<Value> = keys.iter().map(|key| json!({ "requestRange": { "key": encode(key) } })).collect();
         // The transaction only reads, so it has no effect whatever the error is.
         let found = self.ask(node, "/v3/kv/txn", &json!({ "success": ranges })).await;
         let found = found.map_err(|failure| Answer::Fail(failure.reason))?;
-        let mut values = SortedMap::new();
+        let mut values = BTreeMap::new();
         let mut compare = Vec::new();
         for (index, &key) in keys.iter().enumerate() {
             let range = found["responses"][index].get("response_range");

@@ -1,11 +1,10 @@
 //! Tests the preference for near neighbors on complete replicas, whose links are dialed on demand.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-
-use hearsay_support::SortedMap;
 
 use crate::common::rng::sub_stream;
 use crate::config::dissemination::{DisseminationConfig, MembershipKind};
@@ -20,9 +19,9 @@ const HANDSHAKE_MS: u64 = 200;
 struct Network {
     replicas: Vec<Replica>,
     ms: u64,
-    inputs: SortedMap<u64, Vec<(NodeId, Input)>>,
+    inputs: BTreeMap<u64, Vec<(NodeId, Input)>>,
     /// The time of the latest arrival in each direction of each link.
-    links: SortedMap<(NodeId, NodeId), u64>,
+    links: BTreeMap<(NodeId, NodeId), u64>,
     between_zones_ms: u64,
     jitter_ms: u64,
     /// The probability that a message is lost without notice.

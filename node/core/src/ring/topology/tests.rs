@@ -1,8 +1,8 @@
 //! Tests topologies against the plain rings of their members.
 
+use alloc::collections::BTreeSet;
 use alloc::{format, vec};
 
-use hearsay_support::SortedSet;
 use proptest::prelude::*;
 
 use super::*;
@@ -81,7 +81,7 @@ fn founders_alone_are_the_ring_of_the_configuration() {
 
 #[test]
 fn each_step_of_a_join_is_a_view_of_its_own_and_so_is_a_ring_without_those_that_left() {
-    let views: SortedSet<View> =
+    let views: BTreeSet<View> =
         [Phase::Joining, Phase::Entering, Phase::Normal, Phase::Leaving, Phase::Exiting, Phase::Left]
             .map(|phase| topology(&[(6, phase, None)]).view())
             .into_iter()
@@ -228,10 +228,10 @@ proptest! {
         let a = Topology::new(a, &founders(), VNODES, 3);
         let b = Topology::new(b, &founders(), VNODES, 3);
         for range in a.held().ranges().take(12) {
-            let found: SortedSet<u64> = b.overlapping(range).iter().map(|range| range.until).collect();
+            let found: BTreeSet<u64> = b.overlapping(range).iter().map(|range| range.until).collect();
             // Two arcs overlap exactly if one holds the other's end.
             let overlaps = |other: &TokenRange| range.contains(Token(other.until)) || other.contains(Token(range.until));
-            let expected: SortedSet<u64> = b.held().ranges().filter(overlaps).map(|range| range.until).collect();
+            let expected: BTreeSet<u64> = b.held().ranges().filter(overlaps).map(|range| range.until).collect();
             prop_assert_eq!(found, expected);
         }
     }

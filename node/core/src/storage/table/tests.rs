@@ -1,9 +1,9 @@
 //! Tests the table against a plain map, and its trees against tables with the same content but a
 //! different history.
 
+use alloc::collections::BTreeSet;
 use alloc::{format, vec};
 
-use hearsay_support::SortedSet;
 use proptest::prelude::*;
 
 use super::*;
@@ -47,7 +47,7 @@ fn change() -> impl Strategy<Value = Change> {
 fn digests_distinguish_absence_tombstone_and_empty_value() {
     let key = key(1);
     let empty = Version { stamp: WallTime(1), value: Some(Value(vec![])) };
-    let digests: SortedSet<Digest> = [
+    let digests: BTreeSet<Digest> = [
         version_digest(&key, None),
         version_digest(&key, Some(&version(1, None))),
         version_digest(&key, Some(&version(2, None))),

@@ -1,7 +1,5 @@
 //! Joins the ignored fields with the operations, and describes their values.
 
-use hearsay_support::OrderBy;
-
 use crate::checker::read_results::is_read;
 use crate::formats::import::fields::marks::Mark;
 use crate::formats::import::fields::roles::{Role, split_unit};
@@ -114,7 +112,7 @@ impl<'l, 'r> Log<'l, 'r> {
     fn join<'c>(&'c self, column: &'c Column) -> Cells<'c, 'r> {
         let mut found: Vec<(u32, u32)> =
             column.cells.iter().filter_map(|(row, number)| Some((self.of_rows[*row as usize]?, *number))).collect();
-        found.order_by_number(|(at, _)| (*at).into());
+        found.sort_by_cached_key(|(at, _)| *at);
 
         // A completion says more than its invocation.
         let last = found.chunk_by(|one, next| one.0 == next.0).map(|cells| cells[cells.len() - 1]);

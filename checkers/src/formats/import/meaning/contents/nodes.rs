@@ -1,7 +1,7 @@
 //! Recognizes a field that tells replicas apart. Without it, the final read at one replica would replace
 //! the final read at another.
 
-use hearsay_support::{SortedMap, SortedSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::log::{Cell, Cells, Log};
 use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
@@ -92,7 +92,7 @@ impl Disputes {
     }
 
     /// Returns the numbers of the values that a field has in the late reads.
-    fn late_values(&self, cells: &Cells<'_, '_>) -> SortedSet<u32> {
+    fn late_values(&self, cells: &Cells<'_, '_>) -> BTreeSet<u32> {
         self.0.iter().flat_map(|key| &key.positions).filter_map(|at| Some(cells.get(*at)?.number)).collect()
     }
 
@@ -108,7 +108,7 @@ impl Disputes {
         }
 
         self.0.iter().all(|key| {
-            let mut readers = SortedMap::new();
+            let mut readers = BTreeMap::new();
             let last = key.positions.iter().rev().find_map(|at| log.operations[*at].result());
             key.positions.iter().all(|at| {
                 match readers.insert((log.entries[*at].process, final_reads::node(&log.operations[*at])), *at) {

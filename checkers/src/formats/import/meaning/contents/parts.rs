@@ -3,7 +3,7 @@
 //! The *label* of a word is the word before it. If most words with one label are values that were written to the
 //! key of their operation, those words form a column of their own.
 
-use hearsay_support::SortedMap;
+use std::collections::BTreeMap;
 
 use super::log::{Entry, Log};
 use crate::formats::import::fields::numbers;
@@ -30,7 +30,7 @@ struct Words {
 
 /// Returns the columns inside `column`.
 pub(super) fn find(log: &Log<'_, '_>, column: &Column) -> Vec<Column> {
-    let mut by_label: SortedMap<&str, Words> = SortedMap::new();
+    let mut by_label: BTreeMap<&str, Words> = BTreeMap::new();
     // Most fields contain no written value, and their distinct values show that quickly.
     for (label, word) in column.values.values().iter().flat_map(labeled_words) {
         if by_label.len() < LABELS_MAX && log.has_written(&word) {

@@ -2,7 +2,7 @@
 //!
 //! A window cannot settle what a field holds. It only shows that the log needs all its records.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use super::log::{Cells, Log};
 use super::questions::Survey;
@@ -28,7 +28,7 @@ pub(crate) struct Screen {
     rows: usize,
     bytes: u64,
     /// The fields that both reads and changes have filled.
-    two_sided: SortedSet<Box<str>>,
+    two_sided: BTreeSet<Box<str>>,
 }
 
 impl Screen {
@@ -78,7 +78,7 @@ impl Screen {
 }
 
 /// Whether only reads or only changes fill the field, with values that could be data or versions.
-fn may_refer_to_other_windows(log: &Log<'_, '_>, cells: &Cells<'_, '_>, two_sided: &mut SortedSet<Box<str>>) -> bool {
+fn may_refer_to_other_windows(log: &Log<'_, '_>, cells: &Cells<'_, '_>, two_sided: &mut BTreeSet<Box<str>>) -> bool {
     let filled = || cells.all.iter().filter(|cell| cell.entry.operation.is_ok() && is_filled(cell.value));
     if filled().any(|cell| cell.entry.is_read) && filled().any(|cell| !cell.entry.is_read) {
         two_sided.insert(cells.field.name.clone());

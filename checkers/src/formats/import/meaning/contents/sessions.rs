@@ -3,7 +3,7 @@
 //! A session has one operation at a time. In a concurrent log, few other fields have that property. In a
 //! sequential log all fields have it, so the form of the values and finally the name decide.
 
-use hearsay_support::SortedSet;
+use std::collections::BTreeSet;
 
 use super::log::{Cell, Cells, Log};
 use crate::formats::import::assembly::intervals;
@@ -61,7 +61,7 @@ pub(super) fn find(log: &Log<'_, '_>, cells: &Cells<'_, '_>) -> Option<u32> {
         false
     } else if follows_process() {
         // A session leaves a process behind, whereas the clients of one host or one test take turns.
-        let handovers = SortedSet::from_iter(moved.iter().map(|cell| cell.entry.process)).len();
+        let handovers = BTreeSet::from_iter(moved.iter().map(|cell| cell.entry.process)).len();
         let turns = returns(cells, &|cell| cell.number.into(), &|cell| cell.entry.process);
         match (has_threads, is_constant) {
             (false, true) => turns == 0,

@@ -1,6 +1,6 @@
 //! Compares the data of the nodes for the step `wait: converged`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
 use hearsay_checkers::gossip::Item;
@@ -9,7 +9,7 @@ use hearsay_faults::ActionError;
 use hearsay_faults::{Endpoint, Pair};
 use hearsay_plan::steps::{Operation, is_read};
 use hearsay_plan::topology_at;
-use hearsay_support::{NS_PER_MS, SortedMap, SortedSet};
+use hearsay_support::NS_PER_MS;
 
 use crate::execution::operator::{RepairError, repair};
 use crate::execution::pending_work::{Unfinished, await_rest};
@@ -70,9 +70,9 @@ pub(super) enum NotAgreed {
 #[derive(Default)]
 pub(super) struct Agreement {
     /// The keys that a step has changed since the latest agreement.
-    changed: SortedSet<String>,
+    changed: BTreeSet<String>,
     /// For each of those keys, the pairs that have been blocked since before it got its new value.
-    changed_under: SortedMap<String, BTreeSet<Pair>>,
+    changed_under: BTreeMap<String, BTreeSet<Pair>>,
     /// The values of that agreement.
     values: Copies,
 }
@@ -85,7 +85,7 @@ impl Agreement {
         if is_change {
             for key in plan.workload.keys(&operation.action) {
                 self.changed.insert(key.to_owned());
-                self.changed_under.remove(&key.to_owned());
+                self.changed_under.remove(key);
                 if !blocked.is_empty() && matches!(operation.verb.as_str(), "write" | "add") {
                     self.changed_under.insert(key.to_owned(), blocked.clone());
                 }
@@ -145,7 +145,7 @@ impl Agreement {
             (is_late || is_confirmed).then(|| values.map_err(|difference| NotAgreed::Late { waited, difference }))
         };
         self.values = deadline.poll(Pauses::Every(environment.look_interval()), round).await?;
-        self.changed = SortedSet::new();
+        self.changed = BTreeSet::new();
 
         let is_indirect = is_unscanned && !plan.has_local_reads() && Topic::from_plan(plan).is_none();
         if is_indirect {
@@ -194,8 +194,7 @@ async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
     let only_steps = pace.is_some_and(|pace| pace.state().held_since.is_none());
     let operations = plan.steps.iter().filter_map(|step| step.operation()).filter(|it| it.verb != "scan");
     let inspected = plan.steps.iter().filter_map(|step| step.inspected_key());
-    let step_keys: SortedSet<&str> =
-        operations.flat_map(|it| plan.workload.keys(&it.action)).chain(inspected).collect();
+    let step_keys: BTreeSet<&str> = operations.flat_map(|it| plan.workload.keys(&it.action)).chain(inspected).collect();
     if let Some(topic @ (Topic::Views | Topic::Deliveries)) = Topic::from_plan(plan) {
         return join_all(nodes.iter().map(|node| items(context, topic, *node, nodes))).await.into_iter().collect();
     }
@@ -208,7 +207,7 @@ async fn poll(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
     }
 
     let of_workload = pace.filter(|it| !only_steps && it.state().successes > 0).map(|it| keys_of(&it.executed(plan)));
-    let keys: SortedSet<&str> = step_keys.into_iter().chain(of_workload.iter().flatten().map(String::as_str)).collect();
+    let keys: BTreeSet<&str> = step_keys.into_iter().chain(of_workload.iter().flatten().map(String::as_str)).collect();
     let keys = &Vec::from_iter(keys);
     let read = |node: NodeId| async move {
         environment.read_copies(node, keys).await.map_err(|ActionError(reason)| Difference::Unreadable { node, reason })
@@ -228,7 +227,7 @@ fn value_in<'a>(values: &'a Copies, key: &String) -> &'a str {
 
 /// Returns the value of each key, or describes the first difference.
 fn common_values(nodes: &[NodeId], copies: Vec<Copies>) -> Result<Copies, Difference> {
-    let mut first: SortedMap<String, (NodeId, String)> = SortedMap::new();
+    let mut first: BTreeMap<String, (NodeId, String)> = BTreeMap::new();
     for (node, copies) in nodes.iter().zip(copies) {
         for (key, value) in copies {
             let (other, expected) = first.entry(key.clone()).or_insert_with(|| (*node, value.clone()));
@@ -248,7 +247,7 @@ async fn items(context: Context<'_>, topic: Topic, node: NodeId, nodes: &[NodeId
         Reply::Silent(reason) | Reply::Invalid(reason) => return Err(Difference::Unreadable { node, reason }),
     };
     let number = |item: Item| if let Item::Number(number) = item { Some(number) } else { None };
-    let mut numbers: SortedSet<u64> = items.into_iter().filter_map(number).collect();
+    let mut numbers: BTreeSet<u64> = items.into_iter().filter_map(number).collect();
     if topic == Topic::Views {
         numbers.insert(node.0.into());
         if numbers != nodes.iter().map(|node| u64::from(node.0)).collect() {
@@ -270,7 +269,7 @@ async fn scan(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
     }
 
     let is_collected = tombstones_collected(plan, environment.now());
-    let mut by_key: SortedMap<_, SortedMap<NodeId, String>> = SortedMap::new();
+    let mut by_key: BTreeMap<_, BTreeMap<NodeId, String>> = BTreeMap::new();
     for (node, entries) in probe.scans(nodes.iter().copied(), kind).await {
         let entries = entries.map_err(|ActionError(reason)| Difference::Unreadable { node, reason })?;
         for entry in entries.into_iter().filter(|entry| !is_collected || entry.value.is_some()) {
@@ -283,8 +282,7 @@ async fn scan(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result
     let copies_of = |node: &NodeId| {
         let stored =
             by_key.iter().filter(|(key, _)| kind.is_fully_replicated() || topology.natural().is_replica(*node, key));
-        let text =
-            |copies: &SortedMap<NodeId, String>| copies.get(node).cloned().unwrap_or_else(|| NO_VALUE.to_owned());
+        let text = |copies: &BTreeMap<NodeId, String>| copies.get(node).cloned().unwrap_or_else(|| NO_VALUE.to_owned());
         stored.map(|(key, copies)| (key.0.escape_ascii().to_string(), text(copies))).collect()
     };
     Ok(nodes.iter().map(copies_of).collect())

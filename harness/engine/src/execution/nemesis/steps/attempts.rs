@@ -1,6 +1,7 @@
 //! Makes one attempt at the request of a step, and compares its result with the step.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use hearsay_checkers::EventType;
@@ -8,7 +9,6 @@ use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
 use hearsay_faults::{Endpoint, Fault, HarnessResult};
 use hearsay_plan::steps::{Inspection, IntendedOutcome, Operation, PRELOADED, Step, Task, is_read};
-use hearsay_support::{OrderBy, SortedSet};
 use serde_json::Value;
 
 use super::Effect;
@@ -31,7 +31,7 @@ pub(super) struct Sender<'a> {
     pub(super) context: Context<'a>,
     pub(super) has_given_up: Cell<bool>,
     /// The slots and nodes between which a request was sent after the latest fault that can break connections.
-    renewed: RefCell<SortedSet<(u64, NodeId)>>,
+    renewed: RefCell<BTreeSet<(u64, NodeId)>>,
     /// The time of that fault.
     disturbed_at: Cell<Option<u64>>,
 }
@@ -214,7 +214,7 @@ impl<'a> Sender<'a> {
             Reply::Items(items) => items,
             Reply::Silent(reason) | Reply::Invalid(reason) => return Err(reason),
         };
-        let mut numbers = SortedSet::new();
+        let mut numbers = BTreeSet::new();
         for item in items {
             let (Item::Number(number) | Item::Value(_, number)) = item else { return Ok("not-a-replica".into()) };
             numbers.insert(number);
@@ -236,7 +236,7 @@ impl<'a> Sender<'a> {
             Value::Null if verb == "read" && plan.workload.name() == "counter" => vec![0.into()],
             Value::Null if is_read => Vec::new(),
             Value::Array(mut items) if is_read => {
-                items.order_by_key(Value::to_string);
+                items.sort_by_key(Value::to_string);
                 items
             }
             other => vec![other],

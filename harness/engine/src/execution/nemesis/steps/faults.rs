@@ -1,9 +1,11 @@
 //! The steps that inject and heal faults.
 
+use std::collections::BTreeMap;
+
 use hearsay_faults::HarnessResult;
 use hearsay_plan::steps::{NodeChoice, Step, Task, conflict, ends_at_once};
 use hearsay_plan::{Plan, PlannedFault};
-use hearsay_support::{NS_PER_MS, SortedMap};
+use hearsay_support::NS_PER_MS;
 
 use super::Effect;
 use super::conditions::find_node;
@@ -115,7 +117,7 @@ impl Nemesis<'_> {
 /// Marks the injections whose faults turned out to have no effect. For most faults, that is known only after the heal.
 pub(crate) fn add_fault_effects(steps: &mut [StepReport], plan: &Plan, faults: &[FaultReport]) {
     let ineffective = faults.iter().filter(|fault| fault.left_out || !fault.bit);
-    let ineffective: SortedMap<&String, &FaultReport> = ineffective.map(|fault| (&fault.id, fault)).collect();
+    let ineffective: BTreeMap<&String, &FaultReport> = ineffective.map(|fault| (&fault.id, fault)).collect();
     let violated = steps.iter().filter(|report| report.status == StepStatus::Violated).filter_map(|report| report.from);
     let violated = Vec::from_iter(violated);
     // A slow disk delays no sync of a node that fails to sync, which may be the cause of the violation.

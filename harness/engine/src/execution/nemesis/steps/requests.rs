@@ -4,6 +4,7 @@
 //! requests for some time after a fault, and that must not decide whether the scenario takes place.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::Poll;
@@ -14,7 +15,6 @@ use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use hearsay_faults::{Fault, HarnessError, HarnessResult};
 use hearsay_plan::steps::{NodeChoice, Step, Task};
-use hearsay_support::SortedMap;
 
 use super::attempts::Sender;
 use super::conditions::find_node;
@@ -33,13 +33,13 @@ type Request<'a> = Shared<LocalBoxFuture<'a, (usize, Result<Effect, String>)>>;
 pub(super) struct Requests<'a> {
     sender: Rc<Sender<'a>>,
     /// The slot of each client.
-    slots: SortedMap<&'a str, u64>,
+    slots: BTreeMap<&'a str, u64>,
     open: RefCell<FuturesUnordered<Request<'a>>>,
     /// The open commands that have a label. No step waits for them.
     background: RefCell<FuturesUnordered<Request<'a>>>,
     /// The latest request of each client.
-    latest: RefCell<SortedMap<&'a str, Request<'a>>>,
-    labeled: RefCell<SortedMap<&'a str, (AbortHandle, Request<'a>)>>,
+    latest: RefCell<BTreeMap<&'a str, Request<'a>>>,
+    labeled: RefCell<BTreeMap<&'a str, (AbortHandle, Request<'a>)>>,
 }
 
 impl<'a> Requests<'a> {

@@ -1,7 +1,8 @@
 //! Replays the polls, to see how long the differences between the nodes lasted.
 
+use std::collections::BTreeSet;
+
 use hearsay_checkers::gossip::{Differences, State, Update};
-use hearsay_support::SortedSet;
 
 use super::{Calm, Damage, Doubt, Examination};
 use crate::record::{Observation, SECOND};
@@ -95,7 +96,7 @@ pub(super) fn times(examination: &Examination<'_, '_>) -> Vec<Option<Elapsed>> {
     let time_of = |calm: &Calm<'_>| {
         // The run chooses the lost nodes later, but they are lost from the start.
         let is_lasting = calm.is_last && !plan.lost_nodes.is_empty();
-        let mut answered = SortedSet::new();
+        let mut answered = BTreeSet::new();
         // The time at which every node had answered. Replicas that differ only later have received new writes.
         let mut surveyed = None;
         let mut confirmed = calm.time.start;

@@ -24,7 +24,7 @@ use std::time::Duration;
 use hearsay_checkers::{FaultWindow, Judgement, OpIndex, Reason, Verdict};
 use hearsay_plan::Plan;
 use hearsay_plan::steps::Task;
-use hearsay_support::{NS_PER_MS, OrderBy, counted};
+use hearsay_support::{NS_PER_MS, counted};
 use hearsay_workloads::RECOVERY;
 
 use crate::judgment::Run;
@@ -117,7 +117,7 @@ impl<'r, 'a> Examination<'r, 'a> {
         let limit = recorded.max(recovery_limit(plan, Duration::ZERO).as_nanos() as u64);
 
         let mut faults = Vec::from_iter(&run.case.faults);
-        faults.order_by_key(|fault| fault.from);
+        faults.sort_by_key(|fault| fault.from);
         let ended = load_end(run.case);
         let mut calms = Vec::new();
         let mut latest: Option<&FaultWindow> = None;
@@ -176,7 +176,7 @@ impl<'r, 'a> Examination<'r, 'a> {
         for damage in damages.iter_mut() {
             damage.doubt = damage.doubt.or_else(|| self.follows_command(damage.until).then_some(Doubt::Command));
         }
-        damages.order_by_key(|damage| (damage.doubt, damage.until));
+        damages.sort_by_key(|damage| (damage.doubt, damage.until));
     }
 
     /// Explains why a damage is no violation.

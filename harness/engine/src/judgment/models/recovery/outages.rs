@@ -1,9 +1,9 @@
 //! Replays the operations of each calm period, and examines the outages that lasted.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use hearsay_core::NodeId;
-use hearsay_support::{OrderBy, SortedMap};
 
 use super::shortfall::{Proof, Shortfall};
 use super::{Calm, Damage, Doubt, Examination, unread_keys};
@@ -42,7 +42,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Outages<'a> {
     let mut spans = run.workload_spans();
     let lost_at = examination.calms.last().map_or(0, |calm| calm.time.start);
     spans.retain(|span| span.time.end < lost_at || !plan.lost_nodes.contains(&attempt_of(span).node));
-    spans.order_by_key(|span| span.time.end);
+    spans.sort_by_key(|span| span.time.end);
     let warmup_end = run.warmup_end();
 
     let mut service = Service::new(plan);
@@ -89,7 +89,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Outages<'a> {
 }
 
 pub(super) fn most_frequent_error<'r, 'a: 'r>(failures: impl Iterator<Item = &'r Span<'a>>) -> Option<&'a str> {
-    let mut errors: SortedMap<&str, u64> = SortedMap::new();
+    let mut errors: BTreeMap<&str, u64> = BTreeMap::new();
     for error in failures.filter_map(|span| span.error) {
         *errors.entry(error).or_default() += 1;
     }

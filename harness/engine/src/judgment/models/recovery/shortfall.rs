@@ -1,7 +1,8 @@
 //! Decides whether one kind of operation fails more often than the warm-up and chance can explain.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use hearsay_core::NodeId;
-use hearsay_support::{SortedMap, SortedSet};
 
 use crate::record::{Attempt, Baseline, Tally};
 use crate::schedule::list;
@@ -54,7 +55,7 @@ pub(super) enum Shortfall<'a> {
     /// No operation succeeds.
     Everything(Counts),
     /// No operation succeeds through these nodes.
-    Nodes(SortedSet<NodeId>),
+    Nodes(BTreeSet<NodeId>),
     /// No operation succeeds on these keys, either through one node or through all.
     Keys(Option<NodeId>, Vec<&'a str>),
     /// Too many operations fail, either through one node or through all.
@@ -65,8 +66,8 @@ fn count_by<'a, K: Ord>(
     attempts: &[Attempt<'a>],
     baseline: &Baseline,
     group: impl Fn(&Attempt<'a>) -> K,
-) -> SortedMap<K, Counts> {
-    let mut groups: SortedMap<K, Counts> = SortedMap::new();
+) -> BTreeMap<K, Counts> {
+    let mut groups: BTreeMap<K, Counts> = BTreeMap::new();
     for attempt in attempts {
         let failures = u64::from(!baseline.is_served(attempt));
         groups.entry(group(attempt)).or_default().add(Counts { attempts: 1, failures });
@@ -110,7 +111,7 @@ impl<'a> Shortfall<'a> {
         let failures_min = if is_weak { 1 } else { FAILURES_MIN };
         let nodes = count_by(attempts, baseline, |attempt| attempt.node);
         let all = total(nodes.values());
-        let select = |has: &dyn Fn(&Counts) -> bool| -> SortedSet<NodeId> {
+        let select = |has: &dyn Fn(&Counts) -> bool| -> BTreeSet<NodeId> {
             nodes.iter().filter(|it| has(it.1)).map(|it| *it.0).collect()
         };
         let serving = select(&|counts| !counts.are_all_failures());

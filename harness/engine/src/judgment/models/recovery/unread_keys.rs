@@ -1,7 +1,8 @@
 //! Finds the keys that no final read could read. The workload may never have used such a key after the fault.
 
+use std::collections::BTreeMap;
+
 use hearsay_core::NodeId;
-use hearsay_support::SortedMap;
 
 use super::outages::{attempt_of, most_frequent_error};
 use super::shortfall::{FAILURES_MIN, Shortfall};
@@ -19,7 +20,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>, service: &Service) 
     let fault = run.case.faults.iter().max_by_key(|fault| fault.to)?;
 
     // The reads of each key through all nodes together, and through single nodes.
-    let mut reads: SortedMap<(Option<NodeId>, &'a str), Vec<&Span<'a>>> = SortedMap::new();
+    let mut reads: BTreeMap<(Option<NodeId>, &'a str), Vec<&Span<'a>>> = BTreeMap::new();
     for span in run.spans().iter().filter(|span| span.time.start >= from) {
         let attempt = attempt_of(span);
         let Some(baseline) = service.baseline(attempt.kind).filter(|it| it.covers_key(attempt.key)) else { continue };

@@ -167,6 +167,6 @@ impl Parser<'_> {
         let fault = self.fault(index);
         ["all", fault.kind()].contains(&word)
             || fault.custom_name() == Some(word)
-            || self.names.get(&word.to_owned()) == Some(&index)
+            || self.names.get(word) == Some(&index)
     }
 }

@@ -13,13 +13,13 @@ mod operations;
 mod tests;
 mod waits;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::LazyLock;
 
 use hearsay_core::NodeId;
 use hearsay_faults::reading::{Fields, Key, KeyDoc, KeySpec, Mistake, Node, Place, Reader, Shape, Value};
 use hearsay_faults::{FAULT_KINDS, key};
-use hearsay_support::{SortedMap, SortedSet};
 
 pub(in crate::campaign) use self::header::with_implied_workload;
 pub(super) use self::header::{check_other_sections, read_expectations, read_phases};
@@ -43,7 +43,7 @@ static NAMES: LazyLock<Vec<KeyDoc>> = LazyLock::new(|| {
     let others = ["heal", "backup", "wait", "run", "check", "repair", "workload", "concurrently", "repeat", "fault"];
     let others = others.into_iter().chain(["cancel", "configure", "read-local", "view"]);
     let faults = FAULT_KINDS.iter().map(|(name, _)| *name);
-    let mut seen = SortedSet::new();
+    let mut seen = BTreeSet::new();
     verbs::all().chain(others).chain(faults).filter(|name| seen.insert(*name)).map(|name| (name, "")).collect()
 });
 
@@ -100,8 +100,8 @@ pub(super) fn read_steps(node: &Node, context: Context<'_>, reader: &mut Reader)
         failing_disks: Vec::new(),
         active: Vec::new(),
         superseded: Vec::new(),
-        moving: SortedSet::new(),
-        names: SortedMap::new(),
+        moving: BTreeSet::new(),
+        names: BTreeMap::new(),
         backups: Vec::new(),
         last_value: 0,
         extra_clients: 0,
@@ -127,7 +127,7 @@ pub(super) fn read_steps(node: &Node, context: Context<'_>, reader: &mut Reader)
 
 /// Reports the problems of the campaign's plan. `node` has the steps, and `places` their positions.
 pub(super) fn report_problems(campaign: &Campaign, node: &Node, places: &[Place], reader: &mut Reader) {
-    let mut reported = SortedSet::new();
+    let mut reported = BTreeSet::new();
     for (index, problem) in campaign.step_problems() {
         let place = index.and_then(|index| places.get(index)).copied().unwrap_or(node.place);
         if index.is_none() || reported.insert((place.line, place.column)) {
@@ -155,9 +155,9 @@ struct Parser<'a> {
     /// such a fault applies to the successor.
     superseded: Vec<(usize, usize)>,
     /// The indices of the faults whose targets only the run knows.
-    moving: SortedSet<usize>,
+    moving: BTreeSet<usize>,
     /// The index of the fault with each name in `as`.
-    names: SortedMap<String, usize>,
+    names: BTreeMap<String, usize>,
     /// The node and the index of each `backup` step that has not been restored.
     backups: Vec<(NodeId, usize)>,
     /// The largest value that a step has written.

@@ -85,8 +85,8 @@ fn exchange(one: &mut MetadataMap, other: &mut MetadataMap) -> (usize, usize, us
     while !sent.is_empty() {
         let (to_other, message) = sent.remove(0);
         let length = postcard::to_vec(&message).expect("the value serializes").len();
-        count = count + 1;
-        bytes = bytes + length;
+        count += 1;
+        bytes += length;
         longest = longest.max(length);
         assert!(count < 10_000, "the exchange does not terminate");
         let receiver = if to_other { &mut *other } else { &mut *one };

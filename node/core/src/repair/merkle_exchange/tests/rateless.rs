@@ -1,8 +1,8 @@
 //! Tests of sessions that begin with rateless set reconciliation.
 
+use alloc::collections::BTreeMap;
 use core::ops::Range;
 
-use hearsay_support::SortedMap;
 use proptest::prelude::*;
 
 use super::*;
@@ -57,7 +57,7 @@ impl TestCluster {
 
 /// Returns the first two numbers for which `hash` is equal.
 fn find_collision(hash: impl Fn(usize) -> u32) -> [usize; 2] {
-    let mut seen = SortedMap::new();
+    let mut seen = BTreeMap::new();
     (0..1_000_000).find_map(|number| Some([seen.insert(hash(number), number)?, number])).expect("a collision")
 }
 

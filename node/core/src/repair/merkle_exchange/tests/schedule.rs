@@ -1,6 +1,6 @@
 //! Tests of scheduled and requested sessions and of the concurrency limits.
 
-use hearsay_support::SortedSet;
+use alloc::collections::BTreeSet;
 
 use super::*;
 
@@ -29,9 +29,9 @@ fn the_schedule_goes_round_the_live_peers() {
 #[test]
 fn intervals_differ_from_one_another_and_between_nodes() {
     let mut cluster = TestCluster::with_schedule(2, 2, 2, 1_000);
-    let first: SortedSet<Option<Time>> = [N1, N2].iter().map(|id| cluster.nodes[id].sync.next_deadline()).collect();
+    let first: BTreeSet<Option<Time>> = [N1, N2].iter().map(|id| cluster.nodes[id].sync.next_deadline()).collect();
     assert_eq!(first.len(), 2);
-    let mut waits = SortedSet::new();
+    let mut waits = BTreeSet::new();
     for _ in 0..5 {
         let before = cluster.now;
         cluster.pass_deadline(N1);

@@ -14,7 +14,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use std::println;
 
-use hearsay_support::{SortedMap, SortedSet};
 use rand::{Rng, RngExt};
 use rand_chacha::ChaCha8Rng;
 
@@ -91,36 +90,36 @@ pub(super) struct TestCluster {
     queue: BTreeMap<(u64, u64), ClusterEvent>,
     nodes: BTreeMap<NodeId, SimNode>,
     /// The linked pairs, with the smaller ID first.
-    links: SortedSet<(NodeId, NodeId)>,
+    links: BTreeSet<(NodeId, NodeId)>,
     /// The paused nodes and their deferred events.
-    paused: SortedMap<NodeId, Vec<ClusterEvent>>,
+    paused: BTreeMap<NodeId, Vec<ClusterEvent>>,
     /// Lost links that the first of the pair has not noticed yet.
-    unnoticed: SortedSet<(NodeId, NodeId)>,
+    unnoticed: BTreeSet<(NodeId, NodeId)>,
     /// Messages waiting for a link that is being made.
-    dialing: SortedMap<(NodeId, NodeId), Vec<PeerMessage>>,
+    dialing: BTreeMap<(NodeId, NodeId), Vec<PeerMessage>>,
     /// The blocked (sender, receiver) pairs.
-    cut: SortedSet<(NodeId, NodeId)>,
-    writes_sent: SortedMap<(NodeId, NodeId, OperationId), (Key, Version)>,
-    reads_sent: SortedMap<(NodeId, NodeId, OperationId), Key>,
-    updates_sent: SortedMap<(NodeId, NodeId, OperationId), Vec<Update>>,
-    fallback_updates_sent: SortedMap<(NodeId, NodeId, OperationId), (NodeId, Update)>,
+    cut: BTreeSet<(NodeId, NodeId)>,
+    writes_sent: BTreeMap<(NodeId, NodeId, OperationId), (Key, Version)>,
+    reads_sent: BTreeMap<(NodeId, NodeId, OperationId), Key>,
+    updates_sent: BTreeMap<(NodeId, NodeId, OperationId), Vec<Update>>,
+    fallback_updates_sent: BTreeMap<(NodeId, NodeId, OperationId), (NodeId, Update)>,
     /// Maps (coordinator, fallback, operation) to the owner, key and version of a fallback write.
-    fallback_writes_sent: SortedMap<(NodeId, NodeId, OperationId), (NodeId, Key, Version)>,
-    merges_sent: SortedMap<(NodeId, NodeId, OperationId), Vec<(Key, Version)>>,
+    fallback_writes_sent: BTreeMap<(NodeId, NodeId, OperationId), (NodeId, Key, Version)>,
+    merges_sent: BTreeMap<(NodeId, NodeId, OperationId), Vec<(Key, Version)>>,
     /// Messages released so far, by kind.
-    pub(super) sent: SortedMap<&'static str, u64>,
+    pub(super) sent: BTreeMap<&'static str, u64>,
     /// The nodes for which incoming writes are dropped. `n0` stands for all nodes.
     pub(super) lost_writes: BTreeSet<NodeId>,
     /// The join parameters of the nodes that the configuration does not list.
-    pub(super) joining: SortedMap<NodeId, Joining>,
+    pub(super) joining: BTreeMap<NodeId, Joining>,
     /// A node to crash when its output count reaches this number, before that output is released.
     pub(super) crash_after: Option<(NodeId, u64)>,
     /// The number of crashes that `crash_after` has triggered.
     pub(super) triggered_crashes: u64,
     /// The bug to plant in every node that starts afterwards.
     pub(super) planted: Planted,
-    requests: SortedMap<RequestId, (NodeId, u64)>,
-    pub(super) replies: SortedMap<RequestId, ClientResponse>,
+    requests: BTreeMap<RequestId, (NodeId, u64)>,
+    pub(super) replies: BTreeMap<RequestId, ClientResponse>,
     /// A hash of every output, for comparing two runs.
     pub(super) trace: Option<blake3::Hasher>,
 }
@@ -140,25 +139,25 @@ impl TestCluster {
             sequence: 0,
             queue: BTreeMap::new(),
             nodes: BTreeMap::new(),
-            links: SortedSet::new(),
-            paused: SortedMap::new(),
-            unnoticed: SortedSet::new(),
-            dialing: SortedMap::new(),
-            cut: SortedSet::new(),
-            writes_sent: SortedMap::new(),
-            reads_sent: SortedMap::new(),
-            updates_sent: SortedMap::new(),
-            fallback_updates_sent: SortedMap::new(),
-            fallback_writes_sent: SortedMap::new(),
-            merges_sent: SortedMap::new(),
-            sent: SortedMap::new(),
-            joining: SortedMap::new(),
+            links: BTreeSet::new(),
+            paused: BTreeMap::new(),
+            unnoticed: BTreeSet::new(),
+            dialing: BTreeMap::new(),
+            cut: BTreeSet::new(),
+            writes_sent: BTreeMap::new(),
+            reads_sent: BTreeMap::new(),
+            updates_sent: BTreeMap::new(),
+            fallback_updates_sent: BTreeMap::new(),
+            fallback_writes_sent: BTreeMap::new(),
+            merges_sent: BTreeMap::new(),
+            sent: BTreeMap::new(),
+            joining: BTreeMap::new(),
             crash_after: None,
             triggered_crashes: 0,
             lost_writes: BTreeSet::new(),
             planted,
-            requests: SortedMap::new(),
-            replies: SortedMap::new(),
+            requests: BTreeMap::new(),
+            replies: BTreeMap::new(),
             trace: None,
             zones: Default::default(),
             config,

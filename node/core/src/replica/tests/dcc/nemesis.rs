@@ -4,12 +4,11 @@
 //! seen the value has started. At the end, all replicas must hold those values, and none may hold a
 //! value that an acknowledged write overwrote.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use hearsay_support::SortedMap;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
@@ -98,7 +97,7 @@ fn run_with(config: ClusterConfig, seed: u64, extra: Extra) -> Result<Run, Strin
         cluster.set_skew_ms(*node, rng.random_range(-5_000..5_000));
     }
     let keys: Vec<Key> = (0..KEYS).map(|i| key(&format!("k{i}"))).collect();
-    let mut in_flight: SortedMap<RequestId, InFlight> = SortedMap::new();
+    let mut in_flight: BTreeMap<RequestId, InFlight> = BTreeMap::new();
     let mut run = Run::default();
     let restores = extra == Extra::Restores;
     let mut backups = Vec::new();

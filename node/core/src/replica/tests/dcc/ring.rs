@@ -8,12 +8,11 @@
 //! With hints and sloppy quorums, reads may temporarily miss values, so only the final state is
 //! checked.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use hearsay_support::{SortedMap, SortedSet};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
@@ -61,7 +60,7 @@ struct Run {
     writes: Vec<Write>,
     /// For each key, the last context that was read and the writes that it covers.
     contexts: Vec<(Vec<u8>, BTreeSet<usize>)>,
-    in_flight: SortedMap<RequestId, InFlight>,
+    in_flight: BTreeMap<RequestId, InFlight>,
     reads: usize,
     /// The nodes that were killed permanently or have left.
     gone: BTreeSet<NodeId>,
@@ -91,7 +90,7 @@ impl Run {
             keys: (0..KEYS).map(|number| key(&format!("k{number}"))).collect(),
             writes: Vec::new(),
             contexts: (0..KEYS).map(|_| Default::default()).collect(),
-            in_flight: SortedMap::new(),
+            in_flight: BTreeMap::new(),
             reads: 0,
             gone: BTreeSet::new(),
             violations: Vec::new(),
@@ -226,7 +225,7 @@ impl Run {
 
     fn is_over(&self) -> bool {
         let up = self.up();
-        let views: SortedSet<View> = up.iter().map(|node| self.cluster.topology(*node).view()).collect();
+        let views: BTreeSet<View> = up.iter().map(|node| self.cluster.topology(*node).view()).collect();
         let good = |node: &NodeId| {
             let topology = self.cluster.topology(*node);
             !topology.is_changing()

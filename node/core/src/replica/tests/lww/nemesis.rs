@@ -4,11 +4,11 @@
 //! The tests check real-time order: a read must not return a timestamp older than any response that
 //! was sent before the read began. This covers both monotonic quorum reads and lost writes.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use hearsay_support::SortedMap;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
@@ -50,7 +50,7 @@ fn run(config: ClusterConfig, seed: u64) -> Findings {
     }
     let keys: Vec<Key> = (0..KEYS).map(|i| key(&format!("k{i}"))).collect();
     let mut floors = [0u64; KEYS];
-    let mut in_flight: SortedMap<RequestId, InFlight> = SortedMap::new();
+    let mut in_flight: BTreeMap<RequestId, InFlight> = BTreeMap::new();
     let mut findings = Findings::default();
 
     for step in 0..STEPS {
@@ -155,7 +155,7 @@ fn heal_and_converge(cluster: &mut TestCluster, keys: &[Key]) {
 fn collect_replies(
     cluster: &TestCluster,
     seed: u64,
-    in_flight: &mut SortedMap<RequestId, InFlight>,
+    in_flight: &mut BTreeMap<RequestId, InFlight>,
     floors: &mut [u64; KEYS],
     findings: &mut Findings,
 ) {

@@ -11,13 +11,12 @@ mod ring;
 mod scans;
 mod siblings;
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
 use proptest::prelude::*;
-
-use hearsay_support::SortedMap;
 
 use super::cluster::key;
 use crate::api::peer::causal::CausalMessage;
@@ -681,11 +680,11 @@ fn each_request_and_message_is_counted_as_what_it_is() {
 
     for (input, names) in cases {
         let mut node = Single::new(config(), &[(key.clone(), version(5))]);
-        let mut expected = SortedMap::from_iter(node.replica.node.counters.named());
+        let mut expected = BTreeMap::from_iter(node.replica.node.counters.named());
         for name in names {
             *expected.get_mut(*name).expect("a counter") += 1;
         }
         node.input(input);
-        assert_eq!(SortedMap::from_iter(node.replica.node.counters.named()), expected, "{names:?}");
+        assert_eq!(BTreeMap::from_iter(node.replica.node.counters.named()), expected, "{names:?}");
     }
 }

@@ -16,7 +16,6 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use hearsay_support::SortedMap;
 use rand::RngExt;
 use rand::seq::IteratorRandom;
 use rand_chacha::ChaCha8Rng;
@@ -66,7 +65,7 @@ struct Model {
     rng: ChaCha8Rng,
     planted: Planted,
     log_max: usize,
-    nodes: SortedMap<NodeId, Node>,
+    nodes: BTreeMap<NodeId, Node>,
     in_flight: Vec<(NodeId, NodeId, Message)>,
     /// Copies that arrive long afterwards.
     late: Vec<(NodeId, NodeId, Message)>,

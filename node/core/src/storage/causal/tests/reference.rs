@@ -1,10 +1,9 @@
 //! Tests the causal data types against a reference model based on sets of dots.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec;
 use alloc::vec::Vec;
 
-use hearsay_support::SortedMap;
 use proptest::prelude::*;
 
 use crate::common::types::{Key, NodeId, Value};
@@ -168,9 +167,9 @@ impl Naive {
 /// context read earlier from some replica.
 #[derive(Default)]
 struct Pair {
-    container: SortedMap<u16, Container>,
-    naive: SortedMap<u16, Naive>,
-    counters: SortedMap<u16, u64>,
+    container: BTreeMap<u16, Container>,
+    naive: BTreeMap<u16, Naive>,
+    counters: BTreeMap<u16, u64>,
     contexts: Vec<(VersionVector, BTreeSet<Dot>)>,
 }
 

@@ -5,12 +5,11 @@
 
 mod crashes;
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
-use hearsay_support::{SortedMap, SortedSet};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
@@ -49,7 +48,7 @@ pub(in crate::replica::tests) struct Run {
     seed: u64,
     keys: Vec<Key>,
     floors: Vec<u64>,
-    in_flight: SortedMap<RequestId, InFlight>,
+    in_flight: BTreeMap<RequestId, InFlight>,
     pub(in crate::replica::tests) violations: Vec<String>,
     reads: u64,
     writes: u64,
@@ -69,7 +68,7 @@ impl Run {
             seed,
             keys: (0..KEYS).map(|number| key(&format!("k{number}"))).collect(),
             floors: vec![0; KEYS],
-            in_flight: SortedMap::new(),
+            in_flight: BTreeMap::new(),
             violations: Vec::new(),
             reads: 0,
             writes: 0,
@@ -186,7 +185,7 @@ impl Run {
 
     fn is_over(&self) -> bool {
         let up = self.up();
-        let views: SortedSet<View> = up.iter().map(|node| self.cluster.topology(*node).view()).collect();
+        let views: BTreeSet<View> = up.iter().map(|node| self.cluster.topology(*node).view()).collect();
         let expected = |node: &NodeId| {
             let topology = self.cluster.topology(*node);
             !topology.is_changing() && self.gone.iter().all(|gone| !topology.is_member(*gone))
