@@ -29,44 +29,35 @@
 //! The lines of one process must be in order. Lines of different processes may be mixed freely.
 
 use super::import::options::ImportOptions;
-use super::import::read_recording;
-use crate::HistoryError;
+use super::import::{ImportError, read_recording};
 use crate::checker::case::{Case, FaultWindow, FinalEntry, FinalNode, FinalState, Phase};
+use crate::history::builder::HistoryError;
 use crate::history::event::{Event, EventType, Function, History, ProcessId};
 use crate::history::recording::format::Format;
-use crate::history::transactions::HistoryTooLarge;
 use crate::history::transactions::notation;
-use crate::import::ImportError;
+use crate::history::transactions::notation::NotationError;
 
 const MILLISECOND: u64 = 1_000_000;
 
 /// The reason why a text is not a valid case.
 #[derive(Debug, thiserror::Error)]
-pub enum NotationError {
-    /// A line does not follow the notation.
-    #[error("line {line}: {problem}")]
-    Line {
-        /// The number of the line, starting at 1.
-        line: usize,
-        /// What is wrong with it.
-        problem: String,
-    },
+pub enum CaseError {
+    /// The text does not follow the notation.
+    #[error(transparent)]
+    Notation(#[from] NotationError),
     /// The operations do not form a history.
     #[error(transparent)]
     History(#[from] HistoryError),
     /// The EDN maps or log lines cannot be read.
     #[error(transparent)]
     Import(#[from] ImportError),
-    /// There are too many transactions.
-    #[error(transparent)]
-    TooLarge(#[from] HistoryTooLarge),
 }
 
 /// Parses a case.
 ///
 /// # Errors
 /// Returns a message for the first line that cannot be parsed, or if the history is invalid.
-pub fn case(text: &str) -> Result<Case, NotationError> {
+pub fn case(text: &str) -> Result<Case, CaseError> {
     let mut case = Case::default();
     let mut operations = String::new();
     let mut recorded = String::new();
@@ -79,7 +70,7 @@ pub fn case(text: &str) -> Result<Case, NotationError> {
         if let Some(of_line) = recording_format(line) {
             if *format.get_or_insert(of_line) != of_line {
                 let problem = "EDN maps and log lines cannot be mixed in one history".to_owned();
-                return Err(NotationError::Line { line: at + 1, problem });
+                return Err(NotationError::Line { line: at + 1, problem }.into());
             }
             recorded.push_str(line);
             operations.push('\n');
@@ -188,7 +179,7 @@ fn parse_interval(text: &str) -> Result<(u64, Option<u64>), String> {
 ///
 /// # Errors
 /// Returns a message for the first line that cannot be parsed, or if the history is invalid.
-pub fn history(text: &str) -> Result<History, NotationError> {
+pub fn history(text: &str) -> Result<History, CaseError> {
     let mut events: Vec<((u64, usize), Event)> = Vec::new();
     for (at, line) in text.lines().enumerate() {
         let line = line.split('#').next().unwrap_or_default().trim();

@@ -268,7 +268,7 @@ fn unsupported_records_give_unknown_with_reason_and_help() {
             let explanation = verdict.explanation.join(" ");
             assert_eq!(verdict.judgement, Judgement::Unknown);
             assert!(
-                explanation.contains(why) && explanation.contains("the limit is 1000 kB. Raise --memory"),
+                explanation.contains(why) && explanation.contains("the limit is 1.0 MB. Raise --memory"),
                 "{explanation}"
             );
         }
@@ -321,7 +321,7 @@ fn violation_is_explained_when_its_key_exceeds_memory() {
     assert_eq!(linearizable.evidence["operations_judged"], 3_000.0);
     assert_eq!(regular.judgement, Judgement::Unknown);
     let explanation = regular.explanation.join("\n");
-    assert!(explanation.contains("needs 2100 kB for 3000 operations, but the limit is 100 kB"), "{explanation}");
+    assert!(explanation.contains("needs 2.1 MB for 3000 operations, but the limit is 100.0 kB"), "{explanation}");
     assert_eq!(streamed.operations, 3_000);
 }
 
@@ -339,7 +339,7 @@ fn keys_are_checked_in_batches_when_memory_is_short() {
     let causal = &streamed.verdicts[2];
     assert_eq!((causal.judgement, unlimited.verdicts[2].judgement), (Judgement::Unknown, Judgement::Violated));
     assert!(
-        causal.explanation.join(" ").contains("the complete history needs 2100 kB for 3000 operations"),
+        causal.explanation.join(" ").contains("the complete history needs 2.1 MB for 3000 operations"),
         "{causal:?}"
     );
 }

@@ -302,7 +302,7 @@ fn exhausted_budget_gives_unknown_with_reason() {
         |budget: &Budget, text: &str| matches!(ended(budget), Ended::Unknown(why) if why.contains(text));
     assert!(reason_contains(&steps, "its limit of 1000 steps. Raise `budget.steps_max`"));
     let memory = Budget { memory_bytes_max: 1_000, ..Budget::default() };
-    assert!(reason_contains(&memory, "its memory limit of 0 MB. Raise `--memory`"));
+    assert!(reason_contains(&memory, "its memory limit of 1.0 kB. Raise `--memory`"));
     let stopped = Budget { stop: Some(hearsay_checkers::StopFn::new(|| true)), ..Budget::default() };
     assert!(reason_contains(&stopped, "its time limit. Allow more time with `--budget`"));
 }

@@ -406,7 +406,7 @@ fn large_states_respect_time_and_memory_limits() {
     let verdict = within(u64::MAX, 3);
     assert!(verdict.explanation.join(" ").contains("reached its time limit"), "{:?}", verdict.judgement);
     let verdict = within(5_000_000, u64::MAX);
-    assert!(verdict.explanation.join(" ").contains("reached its memory limit of 4 MB"), "{:?}", verdict.judgement);
+    assert!(verdict.explanation.join(" ").contains("reached its memory limit of 5.0 MB"), "{:?}", verdict.judgement);
 }
 
 /// The append model, with a counter of its steps.

@@ -134,9 +134,9 @@ impl Event {
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}; {help}")]
 pub struct InvalidEventPattern {
-    /// What is wrong.
+    /// The description of the mistake.
     pub message: String,
-    /// How to fix it.
+    /// The suggested fix.
     pub help: &'static str,
 }
 

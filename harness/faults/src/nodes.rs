@@ -102,7 +102,7 @@ pub const SIZES_ALLOWED: &str = "one, minority, majority, all, or a number of no
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}; allowed: {allowed}")]
 pub struct ImpossibleSize {
-    /// What is wrong.
+    /// The description of the mistake.
     pub message: String,
     /// The sizes that the cluster can have.
     pub allowed: String,

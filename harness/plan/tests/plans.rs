@@ -62,7 +62,8 @@ fn assert_invariants(campaign: &Campaign, plan: &Plan) {
     let drawn_from = |fault: &PlannedFault, kind: &FaultKind| {
         kind.variants.iter().any(|variant| matches_variant(fault, *variant, campaign.nodes()))
     };
-    for kind in &schedule.kinds {
+    // The size of a fault with a `target` refers to the nodes of that target.
+    for kind in schedule.kinds.iter().filter(|kind| kind.target.is_none()) {
         let at_least = usize::try_from(kind.at_least).expect("small");
         let count = plan.faults.iter().filter(|fault| drawn_from(fault, kind)).count();
         assert!(count >= at_least, "{context}: {count} of {kind:?}");
@@ -176,9 +177,10 @@ fn equal_seeds_give_equal_plans_and_others_do_not() {
         let other = make_plan(&campaign, 8);
         assert_eq!(plan, make_plan(&campaign, 7));
         if campaign.faults.is_some() {
-            assert_ne!(plan.faults, other.faults);
+            assert_ne!(plan.faults, other.faults, "{}", plan.campaign);
         }
-        assert_ne!(plan.operations, other.operations);
+        // A scenario may have no background workload.
+        assert!(plan.operations != other.operations || plan.operations.is_empty(), "{}", plan.campaign);
     }
 }
 

@@ -131,7 +131,10 @@ fn parse_yaml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, YamlError
             )));
         }
     }
-    serde_yaml::from_str(text).map_err(|error| YamlError(error.to_string().trim_start_matches("error: ").to_owned()))
+    // Templates often put numbers in quotes.
+    let options = serde_yaml::options! { coerce_quoted_scalars: true };
+    serde_yaml::from_str_with_options(text, options)
+        .map_err(|error| YamlError(error.to_string().trim_start_matches("error: ").to_owned()))
 }
 
 #[cfg(test)]

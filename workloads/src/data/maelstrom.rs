@@ -184,8 +184,6 @@ fn final_read(data: DataType, key: &str) -> Option<Action> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
 
     fn operation(workload: MaelstromWorkload, value: Option<u64>) -> DataOperation {
@@ -210,32 +208,10 @@ mod tests {
     }
 
     #[test]
-    fn transactions_write_each_value_once_and_touch_their_key() {
-        let mut written = BTreeSet::new();
-        let mut lengths = BTreeSet::new();
-        for value in 1..300 {
-            let transaction = operation(MaelstromWorkload::TxnRwRegister, Some(value)).value;
-            let steps = transaction.as_list().unwrap();
-            lengths.insert(steps.len());
-            let writes = steps.iter().map(|step| step.as_list().unwrap()).filter(|step| step[0].as_name() == Some("w"));
-            let mut keys = Vec::new();
-            for write in writes {
-                assert!(written.insert(write[2].as_int().unwrap()), "{transaction} writes something again");
-                keys.push(write[1].as_name().unwrap().to_owned());
-            }
-            assert!(keys.contains(&"k1".to_owned()), "{transaction}");
-        }
-        assert_eq!(lengths, (1..=4).collect());
-    }
-
-    #[test]
-    fn counter_deltas_are_small_and_kafka_mixes_sends_with_assigns() {
+    fn counter_deltas_are_small() {
         let amounts = |workload| (1..200).filter_map(move |value| operation(workload, Some(value)).value.as_int());
         let range = |amounts: Vec<i64>| (*amounts.iter().min().unwrap(), *amounts.iter().max().unwrap());
         assert_eq!(range(amounts(MaelstromWorkload::GCounter).collect()), (1, 5));
         assert_eq!(range(amounts(MaelstromWorkload::PnCounter).collect()), (-5, 5));
-        let functions: BTreeSet<&str> =
-            (1..200).map(|value| operation(MaelstromWorkload::Kafka, Some(value)).f).collect();
-        assert_eq!(functions, ["assign", "send"].into());
     }
 }

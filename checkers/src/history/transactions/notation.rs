@@ -8,8 +8,7 @@
 //! untimed                                # times mean nothing between processes
 //! ```
 
-use super::{MicroOp, TransactionHistory, TransactionHistoryBuilder, Value};
-use crate::dsl::NotationError;
+use super::{HistoryTooLarge, MicroOp, TransactionHistory, TransactionHistoryBuilder, Value};
 use crate::history::event::{OpIndex, Outcome, ProcessId};
 
 const MILLISECOND: u64 = 1_000_000;
@@ -21,6 +20,22 @@ pub(crate) fn is_transaction_line(line: &str) -> bool {
     let first = tokens.next();
     let second = tokens.next();
     second == Some("txn") || (first == Some("untimed") && second.is_none())
+}
+
+/// The reason why a text does not describe a history.
+#[derive(Debug, thiserror::Error)]
+pub enum NotationError {
+    /// A line does not follow the notation.
+    #[error("line {line}: {problem}")]
+    Line {
+        /// The number of the line, starting at 1.
+        line: usize,
+        /// The description of the mistake.
+        problem: String,
+    },
+    /// There are too many transactions.
+    #[error(transparent)]
+    TooLarge(#[from] HistoryTooLarge),
 }
 
 /// Parses a transaction history.

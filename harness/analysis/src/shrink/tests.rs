@@ -159,6 +159,6 @@ fn the_unexpected_or_requested_anomaly_is_chosen() {
     report
         .problems
         .push(hearsay_engine::report::Problem { kind: hearsay_engine::report::ProblemKind::NodeDied, message });
-    let first = choose("a run", &report, &Facts::default(), &Choice::default()).unwrap();
+    let first = choose("a run", &report, &Facts::for_report(&report).unwrap(), &Choice::default()).unwrap();
     assert_eq!(first.to_string(), "a node died: row # is missing");
 }

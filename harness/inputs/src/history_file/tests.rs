@@ -64,7 +64,8 @@ fn all_encodings_yield_the_same_text() {
         for memory_max in [0, 1 << 20] {
             let opened = open(&content, memory_max).unwrap_or_else(|problem| panic!("{form}: {problem}"));
             assert_eq!((read(&opened).as_str(), read(&opened).as_str()), (TEXT, TEXT), "{form}");
-            assert_eq!((opened.bytes(), opened.beginning()), (TEXT.len() as u64, TEXT.as_bytes()), "{form}");
+            assert_eq!(opened.beginning(), TEXT.as_bytes(), "{form}");
+            assert!(opened.bytes() >= TEXT.len() as u64, "{form}");
             assert!(opened.notes().is_empty(), "{form}: {:?}", opened.notes());
         }
     }

@@ -4,9 +4,9 @@
 //! With HyParView, this traffic must not grow with the cluster. With full membership, it does.
 
 use std::collections::BTreeMap;
-use std::fmt;
+use std::{fmt, fs};
 
-use anyhow::{Result, anyhow};
+use anyhow::{Context, Result, anyhow};
 use hearsay_core::dissemination::{DisseminationConfig, MembershipKind};
 use hearsay_core::{ClientRequest, ClientResponse, ClusterConfig, NodeId, Planted};
 use hearsay_sim::SimulatedCluster;
@@ -62,7 +62,13 @@ impl Sent {
     /// # Errors
     /// Returns an error if the kernel's counters cannot be read.
     pub(super) fn add_packets(&mut self, pid: u32) -> Result<()> {
-        self.packets += procfs::process::Process::new(pid.cast_signed())?.snmp()?.udp_out_datagrams as f64;
+        // `procfs` fails on kernels without UDP-Lite.
+        let counters = fs::read_to_string(format!("/proc/{pid}/net/snmp"))?;
+        let mut lines = counters.lines().filter_map(|line| line.strip_prefix("Udp: "));
+        let names = lines.next().unwrap_or_default().split(' ');
+        let mut named = names.zip(lines.next().unwrap_or_default().split(' '));
+        let sent = named.find(|(name, _)| *name == "OutDatagrams");
+        self.packets += sent.context("the kernel's SNMP file has no OutDatagrams counter")?.1.parse::<f64>()?;
         Ok(())
     }
 

@@ -1,5 +1,6 @@
 //! Tests the conversion of format 1. Each test rewrites a current plan into that format.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use hearsay_workloads::Action;
@@ -30,7 +31,7 @@ fn a_plan_without_old_features_is_unchanged() {
 #[test]
 fn the_command_workload_leaves_the_custom_workload() {
     let text =
-        "campaign: c\nsubject: redis\nworkload: {command: {run: [[./load]], check: [[./check]]}}\nphases: {faults: 0s}";
+        "campaign: c\nsubject: redis\nworkload: {command: {run: [[./load]], check: [[./check]]}}\nphases: {warmup: 1s}";
     let plan = make_plan(&parse("c.yaml", text).unwrap_or_else(|error| panic!("{error}")), 1);
     let loaded = load_as_format_1(&plan, |stored| {
         let Value::Object(command) = stored["workload"]["command"].take() else { panic!() };
@@ -45,7 +46,7 @@ fn the_command_workload_leaves_the_custom_workload() {
 #[test]
 fn near_neighbors_move_from_the_zones_to_the_cluster() {
     let text = "campaign: c\ncluster: {nodes: 6, dissemination: {membership: hyparview}}\nzones: {names: [a, b]}\n\
-                workload: {broadcast: {}}\nphases: {faults: 0s}";
+                workload: {broadcast: {clients: 1, rate: 1}}\nphases: {warmup: 1s}";
     let plan = make_plan(&parse("c.yaml", text).unwrap_or_else(|error| panic!("{error}")), 1);
     let loaded = load_as_format_1(&plan, |stored| stored["zones"]["near_neighbors"] = json!(2));
     assert_eq!(loaded, plan.changed(|plan| plan.cluster.near_neighbors = 2));
@@ -71,7 +72,7 @@ fn implied_by_writes(campaign: &str) -> Vec<String> {
 
 #[test]
 fn a_write_appends_its_value_once_and_reads_other_lists() {
-    let texts = implied_by_writes("etcd-transactions");
+    let texts = implied_by_writes("postgres-isolation");
     for (value, text) in (1..).zip(&texts) {
         assert_eq!(text.matches(&format!(r#"["append","k1",{value}]"#)).count(), 1, "{text}");
     }
@@ -82,10 +83,24 @@ fn a_write_appends_its_value_once_and_reads_other_lists() {
 #[test]
 fn writes_stand_for_a_mix_of_operations() {
     for (campaign, common, rare) in
-        [("etcd-partitions", "call cas", "call write"), ("redis-log", "call send", "call assign")]
+        [("cassandra-transactions", "call cas", "call write"), ("redis-log", "call send", "call assign")]
     {
         let texts = implied_by_writes(campaign);
         let count = |start: &str| texts.iter().filter(|text| text.starts_with(start)).count();
         assert!(count(common) > 100 && count(rare) > 10, "{texts:?}");
     }
+}
+
+#[test]
+fn transactions_write_each_value_once_and_touch_their_key() {
+    let mut written = BTreeSet::new();
+    let mut lengths = BTreeSet::new();
+    for value in 1..300 {
+        let steps = super::transaction("w", 4, "k1", 3, Some(value));
+        lengths.insert(steps.len());
+        let writes = Vec::from_iter(steps.iter().filter(|step| step[0] == "w"));
+        assert!(writes.iter().all(|write| written.insert(write[2].as_u64().unwrap())), "{steps:?} repeats a value");
+        assert!(writes.iter().any(|write| write[1] == "k1"), "{steps:?}");
+    }
+    assert_eq!(lengths, (1..=4).collect());
 }

@@ -84,6 +84,7 @@ fn seen_before(run: &Simulated, until_ms: u64) -> Vec<String> {
         operation.completed = operation.completed.filter(|completed| *completed < until_ms * MILLISECOND);
         if operation.completed.is_none() {
             operation.value = None;
+            operation.error = None;
             operation.siblings = Box::default();
             operation.outcome = hearsay_checkers::Outcome::Info;
         }

@@ -17,7 +17,8 @@ use serde::de::DeserializeOwned;
 
 use error::Error;
 
-/// Deserializes a document like `serde_yaml::from_str_with_options`, except that a YAML tag does not
+/// Deserializes a document like `serde_yaml::from_str_with_options` with `coerce_quoted_scalars`, except that
+/// a YAML tag does not
 /// name a variant inside a flattened or untagged value.
 ///
 /// # Errors

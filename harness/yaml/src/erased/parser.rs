@@ -8,7 +8,9 @@ use super::error::{Error, Held};
 use super::{CALLED_ONCE, Content, Entries, Found, Items, Seed, Source, Variant, Visit, Wanted};
 
 /// Passes the only document in `text` to `seed`.
-pub(super) fn parse(text: &str, options: serde_yaml::Options, seed: Seed<'_>) -> Result<(), serde_yaml::Error> {
+pub(super) fn parse(text: &str, mut options: serde_yaml::Options, seed: Seed<'_>) -> Result<(), serde_yaml::Error> {
+    // Templates often put numbers in quotes.
+    options.coerce_quoted_scalars = true;
     serde_yaml::with_deserializer_from_str_with_options(text, options, |parser| AnySeed(seed).deserialize(parser))
 }
 

@@ -8,6 +8,7 @@
 
 mod choices;
 pub(crate) mod dissemination;
+mod migrate;
 pub(crate) mod options;
 pub(crate) mod settings;
 mod table;

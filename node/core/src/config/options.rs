@@ -10,8 +10,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::settings::Setting;
-use super::{ClusterConfig, ConfigError, SETTINGS};
-use crate::replica::migrate;
+use super::{ClusterConfig, ConfigError, SETTINGS, migrate};
 
 fn options() -> impl Iterator<Item = &'static Setting> {
     SETTINGS.iter().filter(|setting| setting.is_option)

@@ -4,8 +4,6 @@
 //! - The clocks of a store of 0.1.0 contain proxy actors that belong to a view and have no epoch. Such an actor has
 //!   stopped before the first floor, and stays in the clocks until a retirement removes it.
 
-use alloc::string::{String, ToString};
-
 use super::cluster::ring_fingerprint;
 use super::placement::Placement;
 use crate::config::ClusterConfig;
@@ -18,14 +16,6 @@ use crate::storage::causal::ActorId;
 const VIEW_PROXY: u64 = 1 << 63;
 /// The number of low bits of `life` that identify such an actor. The bits above them identify its view.
 const PROXY_BITS: u32 = 48;
-
-/// Normalizes the value of a shared option. Release 0.1.1 stored one option even with a sign or leading zeros.
-pub(crate) fn option_value(name: &str, value: &str) -> String {
-    match value.parse::<u32>() {
-        Ok(number) if name == "broadcast_retention_kib" => number.to_string(),
-        _ => value.to_string(),
-    }
-}
 
 /// Finds the placement of a store that recorded only the fingerprint of the ring in which the node had caught up.
 pub(super) fn infer_placement(fingerprint: [u8; 32], config: &ClusterConfig, view: View) -> Option<Placement> {

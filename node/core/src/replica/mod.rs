@@ -30,7 +30,7 @@ mod boot;
 pub(crate) mod cluster;
 mod eviction;
 mod inspect;
-pub(crate) mod migrate;
+mod migrate;
 mod outdated_ring;
 mod placement;
 mod recovery;

@@ -210,7 +210,7 @@ fn a_history_is_streamed_under_a_memory_limit() {
     check("good.jsonl")
         .expect_code(2)
         .expect_output("Checked 400 operations while reading, in 1 pass over the file.")
-        .expect_output("needs 280 kB for 400 operations, but the limit is 100 kB");
+        .expect_output("needs 280.0 kB for 400 operations, but the limit is 100.0 kB");
     workdir.file(
         "bad.jsonl",
         &lines.replace("\"read\",\"key\":\"x\",\"value\":398", "\"read\",\"key\":\"x\",\"value\":4"),
@@ -244,7 +244,9 @@ fn imported_histories_are_streamed_under_a_memory_limit() {
     let check = |name: &str, models: &str| workdir.run(&["check", name, "--model", models, "--memory", "100kB"]);
     for name in ["good.edn", "vector.edn"] {
         check(name, "linearizable").expect_code(0).expect_output("Checked 400 operations while reading, in 2 passes");
-        check(name, "regular").expect_code(2).expect_output("needs 280 kB for 400 operations, but the limit is 100 kB");
+        check(name, "regular")
+            .expect_code(2)
+            .expect_output("needs 280.0 kB for 400 operations, but the limit is 100.0 kB");
     }
     check("bad.edn", "linearizable").expect_code(1).expect_output("the first violation in the history");
     check("lists.edn", "serializable").expect_code(2).expect_output("`txn` is not a register operation");

@@ -54,7 +54,19 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("harness/runs", &["analysis", "checkers", "engine", "plan", "report", "workloads"]),
         (
             "harness/lab",
-            &["analysis", "checkers", "core", "engine", "node", "plan", "sandbox", "sim", "support", "workloads"],
+            &[
+                "analysis",
+                "checkers",
+                "core",
+                "engine",
+                "faults",
+                "node",
+                "plan",
+                "sandbox",
+                "sim",
+                "support",
+                "workloads",
+            ],
         ),
     ];
     for (package, allowed) in rules {

@@ -73,7 +73,7 @@ fn a_lasting_latency_is_noted_unless_the_machine_explains_it() {
 #[test]
 fn a_lasting_rate_is_noted_unless_the_process_is_starting() {
     let traffic = notes_of(|age, it| add(&mut it.sent_bytes, age * 100));
-    assert_eq!(traffic, "the traffic of n1 stayed at 99.6 KiB/s, after 2.0 KiB/s in the warm-up");
+    assert_eq!(traffic, "the traffic of n1 stayed at 102.0 kB/s, after 2.0 kB/s in the warm-up");
     assert_eq!(notes_of(|age, it| add(&mut it.sent_bytes, age.min(10_000) * 100)), "", "the repair ends");
     assert_eq!(
         notes_of(|age, it| add(&mut it.cpu_ms, age)),

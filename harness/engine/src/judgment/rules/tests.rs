@@ -141,7 +141,10 @@ const BOUNDARIES: &[Boundary] = &[
         });
         let versions =
             ReportedVersions::read(&mut either(applies, String::new(), lines.join("\n")).as_bytes()).unwrap();
-        let fixture = fixture.with_plan(|plan| plan.subject = Some(serde_json::from_str(text).unwrap()));
+        let fixture = fixture.with_plan(|plan| {
+            plan.subject = Some(serde_json::from_str(text).unwrap());
+            plan.waives_read_evidence = true;
+        });
         fixture.with(|it| it.record.records.to_mut().versions = versions)
     }),
     boundary("no-final-reads", [Unknown, Violation], |applies| {

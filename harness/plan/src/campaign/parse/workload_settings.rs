@@ -25,8 +25,8 @@ pub(super) fn read_settings(
 ) -> Option<Settings> {
     let mut settings = Settings::default();
     let errors_before = reader.mistakes.len();
-    if is_subject && fields.knows("bursts") {
-        settings.set(Setting::Bursts, SUBJECT_BURSTS_PERCENT);
+    if fields.knows("bursts") {
+        settings.set(Setting::Bursts, if is_subject { SUBJECT_BURSTS_PERCENT } else { 0 });
     }
 
     for key in table.iter().filter(|key| is_setting(key)) {

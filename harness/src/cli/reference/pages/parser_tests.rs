@@ -322,7 +322,7 @@ fn subject_fields(document: &Value) -> BTreeSet<String> {
 fn node_fields(document: &Value) -> BTreeSet<String> {
     let error = NodeConfig::parse(&format!("{document:#}"), Path::new("node.yaml")).unwrap_err().to_string();
     let (_, listed) = error.lines().find_map(|line| line.split_once("expected one of ")).expect(&error);
-    listed.split(", ").map(str::to_owned).collect()
+    listed.replace('`', "").split(", ").map(str::to_owned).collect()
 }
 
 fn campaign_fields(document: &Value) -> BTreeSet<String> {

@@ -45,7 +45,8 @@ fn few_short_names_are_ambiguous() {
             }
         }
     }
-    assert_eq!(Vec::from_iter(ambiguous).join(" "), "AMBIGUOUS");
+    let of_several_faults = "after at_least before for from join leader log occurrence path previous provoke quiet replies weight when within";
+    assert_eq!(Vec::from_iter(ambiguous).join(" "), of_several_faults);
 }
 
 #[test]
