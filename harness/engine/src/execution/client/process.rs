@@ -193,11 +193,18 @@ impl ClientProcess {
                 self.decode_scan(&mut event, rows, next.is_some())
             }
             (Function::Scan, Ok(ClientResponse::SiblingRows { rows, next })) => {
-                for row in &rows {
-                    self.contexts.insert(String::from_utf8_lossy(&row.key.0).into_owned(), row.context.clone());
+                let mut contexts = Vec::new();
+                let mut values = Vec::new();
+                for row in rows {
+                    contexts.push((String::from_utf8_lossy(&row.key.0).into_owned(), row.context));
+                    values.push((row.key, row.values));
                 }
-                let rows = rows.into_iter().map(|row| (row.key, row.values)).collect();
-                self.decode_scan(&mut event, rows, next.is_some())
+                let completion = self.decode_scan(&mut event, values, next.is_some());
+                // The history has no rows of a failed scan, so a later write must not replace their values.
+                if completion.0 == EventType::Ok {
+                    self.contexts.extend(contexts);
+                }
+                completion
             }
             (f, Ok(ClientResponse::Written { .. })) if !f.is_read() => (EventType::Ok, event.value, None),
             (_, Ok(ClientResponse::Published { id })) => {

@@ -1,7 +1,7 @@
 //! Tests the requests that a client sends and the events that it records for each kind of result.
 
 use hearsay_checkers::ProcessId;
-use hearsay_core::{ClientError, ClientErrorKind, Level, Row, WallTime};
+use hearsay_core::{ClientError, ClientErrorKind, Level, Row, SiblingRow, WallTime};
 
 use super::super::values::encode_value;
 use super::*;
@@ -36,6 +36,22 @@ fn requests_carry_the_required_primaries() {
     let read = (Level::Quorum, Some(Level::Two));
     let write = (Level::All, Some(Level::One));
     assert_eq!(requests, [(read.0, read.1, false), (write.0, write.1, true), (write.0, write.1, false)]);
+}
+
+#[test]
+fn only_a_successful_scan_gives_a_write_its_context() {
+    for (limit, outcome) in [(1, EventType::Ok), (2, EventType::Fail)] {
+        let scan = operation(0, Action::Scan { key: "k".to_owned(), limit });
+        let write = operation(1, Action::Write { key: "k7".to_owned(), value: 3 });
+        let mut client = ClientProcess::new(2, 5, SETTINGS, VecDeque::from([scan, write]));
+        client.next(0);
+        let key = Key(b"k7".to_vec());
+        let rows = vec![SiblingRow { key: key.clone(), values: vec![encode_value(8)], context: vec![5] }];
+        assert_eq!(client.complete(Ok(ClientResponse::SiblingRows { rows, next: Some(key) })).kind, outcome);
+
+        let Next::Start(call) = client.next(1_000_000) else { panic!("the write is due") };
+        assert_eq!(matches!(call.request, ClientRequest::Write { .. }), outcome == EventType::Ok, "{:?}", call.request);
+    }
 }
 
 #[test]
