@@ -1,5 +1,7 @@
 //! Loads and saves plans as YAML. Every run saves its plan, and users can edit and replay it.
 
+use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
@@ -82,6 +84,18 @@ impl Plan {
             return Err(PlanError::Malformed { path: path.to_owned(), message });
         }
         Ok(plan)
+    }
+
+    /// Refuses the plan of a stored run if a newer version wrote it. Reads only the first line, which has the format.
+    ///
+    /// # Errors
+    /// Returns an error if the format is newer than [`FORMAT`]. A missing or damaged file is not an error.
+    pub fn check_format(path: &Path) -> Result<(), PlanError> {
+        let first_line = File::open(path).ok().and_then(|file| BufReader::new(file).lines().next()?.ok());
+        match first_line.and_then(|line| line.strip_prefix("format: ")?.parse::<u64>().ok()) {
+            Some(found) if found > FORMAT.into() => Err(PlanError::Format { path: path.to_owned(), found }),
+            _ => Ok(()),
+        }
     }
 
     /// Parses and validates the plan in `text`. `path` is the file name to show in errors.

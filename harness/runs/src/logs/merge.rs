@@ -96,6 +96,7 @@ impl<'a> MergedLog<'a> {
     /// # Errors
     /// Returns an error if the filter names an unknown node, or if the run's files are damaged.
     pub fn open(run: &'a RunDirectory, filter: &'a LogFilter) -> Result<MergedLog<'a>, RunsError> {
+        Plan::check_format(&run.plan())?;
         let (is_simulated, faults, roles) = match load_json::<RunReport>(&run.verdict())? {
             Some(report) => (report.simulation.is_some(), report.faults, report.roles),
             None => (

@@ -77,6 +77,7 @@ fn write_violation_diagram(run: &RunDirectory, report: &RunReport) {
 /// # Errors
 /// Returns an error if the run's files are unreadable or damaged.
 pub fn stored_report(run: &RunDirectory) -> Result<RunReport, RunsError> {
+    Plan::check_format(&run.plan())?;
     if let Some(report) = load_json(&run.verdict())? {
         return Ok(with_current_paths(report, run));
     }

@@ -23,6 +23,18 @@ fn a_released_run_can_be_checked_and_replayed() {
     workdir.run(&["run", "--sim", "--plan", &format!("{run}/plan.yaml")]).expect_code(0);
 }
 
+#[test]
+fn a_run_of_a_newer_format_is_refused() {
+    let workdir = TestDirectory::new();
+    workdir.run(&["run", "--sim", "hints", "--store", "runs"]).expect_code(0);
+    let path = workdir.path().join("runs/latest/plan.yaml");
+    let plan = fs::read_to_string(&path).unwrap();
+    fs::write(&path, plan.replacen(&format!("format: {}", hearsay::plan::FORMAT), "format: 99", 1)).unwrap();
+    for command in ["check", "report", "show", "logs", "trace"] {
+        workdir.run(&[command, "runs/latest"]).expect_code(64).expect_output("has format 99");
+    }
+}
+
 /// Current nodes exchange further messages after a restore, which changes the history.
 #[test]
 fn a_released_run_with_restores_can_be_traced() {
