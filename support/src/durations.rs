@@ -43,7 +43,12 @@ pub fn format_duration(nanoseconds: u64) -> String {
 
 /// Formats a measured duration in seconds, such as `2.4 s`.
 pub fn seconds(nanoseconds: u64) -> String {
-    format!("{:.1} s", nanoseconds as f64 / 1e9)
+    rounded_seconds(nanoseconds, 1) + " s"
+}
+
+/// Formats nanoseconds as a rounded number of seconds, without a unit.
+pub fn rounded_seconds(nanoseconds: u64, decimals: usize) -> String {
+    format!("{:.decimals$}", nanoseconds as f64 / 1e9)
 }
 
 /// Formats a measured duration in milliseconds, such as `2.4 ms` or `0.08 ms`.

@@ -4,8 +4,8 @@
 //! one or more campaigns. It can be split into shards, which run on different machines. A tally
 //! counts the outcomes and findings (unexpected results) of one campaign's runs.
 //!
-//! - [`campaigns`] resolves command-line arguments to campaigns.
-//! - [`runner`] starts one child process per campaign, or schedules the runs of all campaigns
+//! - `selection` resolves command-line arguments to campaigns.
+//! - `execution` starts one child process per campaign, or schedules the runs of all campaigns
 //!   itself if they run in parallel or form a matrix.
 //! - [`seeds`] runs in that child process and executes the campaign's seeds. A [`Recorder`] counts
 //!   the results and sends the tally to the parent as the runs finish.

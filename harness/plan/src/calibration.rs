@@ -110,7 +110,7 @@ impl Plan {
 mod tests {
     use super::*;
     use crate::campaign::load;
-    
+
     use crate::{Calibration, make_plan};
 
     fn fitted(campaign: &str, read_ms: u64) -> Option<Plan> {

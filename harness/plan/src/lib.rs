@@ -8,7 +8,7 @@
 //! - [`subject`] loads the descriptions of third-party systems.
 //! - [`disk`] defines the disk settings that both kinds of file share.
 //! - [`promises`] derives the guarantees of a cluster configuration.
-//! - [`promise_trials`] builds campaigns that test those guarantees.
+//! - [`scenario_trials`] builds campaigns that test those guarantees.
 //!
 //! [`make_swarm_plan`] generates a plan from a random subset of a campaign's faults and settings.
 

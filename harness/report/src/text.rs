@@ -14,7 +14,7 @@ use hearsay_engine::{
     AppliedRule, Coverage, KeyViolation, NodeRoles, Results, RunReport, StalenessMeasurement, describe_opportunities,
     escape_controls, shell_word,
 };
-use hearsay_support::durations::timestamp;
+use hearsay_support::durations::rounded_seconds;
 use hearsay_workloads::Expectation;
 
 use self::table::Table;
@@ -489,7 +489,7 @@ fn fault_window(fault: &FaultReport) -> String {
 }
 
 fn seconds(nanoseconds: u64) -> String {
-    timestamp(nanoseconds, 1)
+    rounded_seconds(nanoseconds, 1)
 }
 
 fn expectation_label(expectation: Expectation) -> &'static str {

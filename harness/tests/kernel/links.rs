@@ -12,6 +12,7 @@ use hearsay::plan::{Endpoint, Fault, LinkConditions, LinkScope, PartitionShape, 
 use hearsay::sandbox::links::BadLinks;
 use hearsay::sandbox::process::Here;
 use hearsay::sandbox::{FirewallKind, Machine, Nodes};
+use hearsay_faults::ActionError;
 use hearsay_soak::skip::{tool, tun};
 
 use crate::network::{node, socket};
@@ -33,7 +34,7 @@ pub(crate) const CASES: &[Case] = &[
     ("link_faults_are_skipped_without_a_tun_device", &[], left_out),
 ];
 
-fn injector(links: Result<BadLinks, String>) -> Faults {
+fn injector(links: Result<BadLinks, ActionError>) -> Faults {
     let firewall = FirewallKind::Nftables.open(1_000).expect("the firewall");
     let (nodes, _) = Nodes::new(Arc::new(Here), Arc::new(|_| Command::new("true")), BTreeMap::new());
     Faults::new(Machine::new(firewall, nodes).with_links(links))
@@ -262,7 +263,7 @@ fn ended_emulator(context: &Context, mut injector: Faults) {
 }
 
 fn left_out(context: &Context) {
-    let mut injector = injector(Err("no device: get one".to_string()));
+    let mut injector = injector(Err("no device: get one".into()));
     let fault = links_fault("f1", &[(node(1), node(2))], latency(FOREVER_MS));
     let injected = injector.inject(&fault).expect("a fault that is left out is no error");
     assert_eq!((injected.left_out.as_deref(), injected.bit), (Some("no device: get one"), None));

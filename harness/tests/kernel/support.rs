@@ -40,7 +40,7 @@ impl Faults {
     }
 
     pub(crate) fn inject(&mut self, planned: &PlannedFault) -> Result<Evidence, HarnessError> {
-        self.runtime.block_on(self.injector.inject(&self.machine, &planned.id, &planned.fault))
+        self.runtime.block_on(self.injector.inject_fault(&self.machine, &planned.id, &planned.fault))
     }
 
     pub(crate) fn heal(&mut self, planned: &PlannedFault) -> Result<Evidence, HarnessError> {

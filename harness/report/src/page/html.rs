@@ -8,7 +8,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hearsay_checkers::{Judgement, Outcome as OperationOutcome, Verdict};
-use hearsay_support::durations::timestamp;
+use hearsay_support::durations::rounded_seconds;
 use hearsay_workloads::Expectation;
 use maud::{Html, html};
 
@@ -429,7 +429,7 @@ fn render_fault_evidence(is_verified: bool, evidence: &str) -> Html {
 
 /// Formats a time in seconds. Runs that end within a second get more decimals.
 fn format_seconds(nanoseconds: u64, end: u64) -> String {
-    timestamp(nanoseconds, if end < 1_000_000_000 { 4 } else { 1 })
+    rounded_seconds(nanoseconds, if end < 1_000_000_000 { 4 } else { 1 })
 }
 
 /// Renders a table of operation counts and latencies for each phase of the run.

@@ -7,7 +7,7 @@
 //!   command ---> hearsay fault -+
 //! ```
 //!
-//! The harness [serves](serve) the cluster, and the [supervisor](supervise) runs the command.
+//! The harness serves the cluster, and the [supervisor](supervise) runs the command.
 //!
 //! Invariants:
 //! - **The command runs in the sandbox's PID namespace**, so all of its processes end with the sandbox.

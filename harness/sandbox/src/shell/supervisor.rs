@@ -33,7 +33,7 @@ const NOT_EXECUTABLE: u8 = 126;
 const NOT_FOUND: u8 = 127;
 const SIGNAL_BASE: u8 = 128;
 
-/// Creates a sandbox whose harness calls [`serve`](super::serve), and runs `command` in the clients'
+/// Creates a sandbox whose harness serves the cluster, and runs `command` in the clients'
 /// network. An interactive shell needs `job_control`. `report` receives the reason why the command
 /// cannot be started.
 ///

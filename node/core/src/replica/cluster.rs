@@ -49,7 +49,7 @@ impl Cluster {
     /// Places the replicas of each key by zone.
     ///
     /// # Errors
-    /// Returns the errors of [`ZoneReplication::validate`].
+    /// Returns an error if the replication of the zones is invalid.
     pub fn with_zones(self, zones: ZoneReplication) -> Result<Cluster, ConfigError> {
         if **self.topology.zones() == zones {
             return Ok(self);

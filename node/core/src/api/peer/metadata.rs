@@ -15,13 +15,13 @@ use crate::storage::metadata::map::{Name, Record};
 pub enum MetadataMessage {
     /// The digest of the sender's map.
     Root {
-        /// The result of [`MetadataMap::root`](crate::storage::metadata::map::MetadataMap::root).
+        /// The result of `MetadataMap::root`.
         root: u64,
     },
     /// Lists the hashes of the sender's buckets. It is sent if the roots differ.
     Buckets {
         /// The result of
-        /// [`MetadataMap::buckets`](crate::storage::metadata::map::MetadataMap::buckets).
+        /// `MetadataMap::buckets`.
         hashes: Vec<u64>,
     },
     /// Lists the sender's names in the buckets that differ.

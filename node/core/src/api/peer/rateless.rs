@@ -19,7 +19,7 @@ pub struct RangeGroup {
     pub end: u32,
 }
 
-/// A request about a [`RangeGroup`].
+/// A request about a `RangeGroup`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum RatelessRequest<V = Version> {
     /// Requests a [`RatelessReply::Sketch`].

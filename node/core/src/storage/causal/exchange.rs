@@ -251,7 +251,7 @@ impl Exchanges {
         self.to_compare.remove(&peer);
     }
 
-    /// Records a full comparison with `peer` that began after [`ExchangeOutcome::Compare`]. The
+    /// Records a full comparison with `peer` that began after `ExchangeOutcome::Compare`. The
     /// next exchange confirms it.
     pub fn on_compared(&mut self, peer: NodeId) {
         if let Some(mark) = self.to_compare.remove(&peer) {
