@@ -45,9 +45,9 @@ fn only_a_successful_scan_gives_a_write_its_context() {
         let write = operation(1, Action::Write { key: "k7".to_owned(), value: 3 });
         let mut client = ClientProcess::new(2, 5, SETTINGS, VecDeque::from([scan, write]));
         client.next(0);
-        let key = Key(b"k7".to_vec());
-        let rows = vec![SiblingRow { key: key.clone(), values: vec![encode_value(8)], context: vec![5] }];
-        assert_eq!(client.complete(Ok(ClientResponse::SiblingRows { rows, next: Some(key) })).kind, outcome);
+        let rows = vec![SiblingRow { key: Key(b"k7".to_vec()), values: vec![encode_value(8)], context: vec![5] }];
+        let next = Some(KeyRange::prefix(b"k8").from);
+        assert_eq!(client.complete(Ok(ClientResponse::SiblingRows { rows, next })).kind, outcome);
 
         let Next::Start(call) = client.next(1_000_000) else { panic!("the write is due") };
         assert_eq!(matches!(call.request, ClientRequest::Write { .. }), outcome == EventType::Ok, "{:?}", call.request);
