@@ -56,7 +56,8 @@ impl Measure {
     /// Reads a maximum.
     pub(crate) fn read(self, node: &Node, reader: &mut Reader) -> Option<u64> {
         let key = self.key();
-        let size = |text: &str| if text.ends_with(char::is_alphabetic) { parse_size(text).ok() } else { None };
+        // `Mb` could mean bits.
+        let size = |text: &str| if text.ends_with('B') { parse_size(text).ok() } else { None };
         match self {
             Measure::TimeToService | Measure::TimeToAgreement | Measure::Latency => {
                 reader.duration_ms(node, key, 1..=u64::from(u32::MAX))

@@ -30,9 +30,12 @@ fn a_plan_without_old_features_is_unchanged() {
 
 #[test]
 fn the_command_workload_leaves_the_custom_workload() {
-    let text =
-        "campaign: c\nsubject: redis\nworkload: {command: {run: [[./load]], check: [[./check]]}}\nphases: {warmup: 1s}";
-    let plan = make_plan(&parse("c.yaml", text).unwrap_or_else(|error| panic!("{error}")), 1);
+    let directory = tempfile::tempdir().unwrap();
+    let subject = directory.path().join("subject.yaml");
+    std::fs::write(&subject, "subject: any\nstart: [node]\nready: {tcp: '{address}:1'}").unwrap();
+    let workload = "{command: {run: [[load]], check: [[check]]}}";
+    let text = format!("campaign: c\nsubject: {subject:?}\nphases: {{warmup: 2s}}\nworkload: {workload}");
+    let plan = make_plan(&parse("c.yaml", &text).unwrap_or_else(|error| panic!("{error}")), 1);
     let loaded = load_as_format_1(&plan, |stored| {
         let Value::Object(command) = stored["workload"]["command"].take() else { panic!() };
         stored["workload"] = json!({"custom": {
@@ -46,7 +49,7 @@ fn the_command_workload_leaves_the_custom_workload() {
 #[test]
 fn near_neighbors_move_from_the_zones_to_the_cluster() {
     let text = "campaign: c\ncluster: {nodes: 6, dissemination: {membership: hyparview}}\nzones: {names: [a, b]}\n\
-                workload: {broadcast: {clients: 1, rate: 1}}\nphases: {warmup: 1s}";
+                workload: {broadcast: {clients: 1, rate: 1}}\nphases: {warmup: 1s}\nexpect: {convergence: holds}";
     let plan = make_plan(&parse("c.yaml", text).unwrap_or_else(|error| panic!("{error}")), 1);
     let loaded = load_as_format_1(&plan, |stored| stored["zones"]["near_neighbors"] = json!(2));
     assert_eq!(loaded, plan.changed(|plan| plan.cluster.near_neighbors = 2));

@@ -250,7 +250,7 @@ fn imported_histories_are_streamed_under_a_memory_limit() {
     }
     check("bad.edn", "linearizable").expect_code(1).expect_output("the first violation in the history");
     check("lists.edn", "serializable").expect_code(2).expect_output("`txn` is not a register operation");
-    check("lists.edn", "serializable").expect_output("but the limit is 100 kB. Raise --memory.");
+    check("lists.edn", "serializable").expect_output("but the limit is 100.0 kB. Raise --memory.");
     workdir.run(&["check", "lists.edn", "--memory", "100kB"]).expect_code(2).expect_output("strict-serializable");
     workdir.run(&["check", "good.edn", "--memory", "100kB", "--strongest"]).expect_code(64).expect_output("--memory");
 

@@ -321,8 +321,8 @@ fn subject_fields(document: &Value) -> BTreeSet<String> {
 
 fn node_fields(document: &Value) -> BTreeSet<String> {
     let error = NodeConfig::parse(&format!("{document:#}"), Path::new("node.yaml")).unwrap_err().to_string();
-    let (_, listed) = error.lines().find_map(|line| line.split_once("expected one of ")).expect(&error);
-    listed.replace('`', "").split(", ").map(str::to_owned).collect()
+    let (_, listed) = error.lines().find_map(|line| line.split_once("expected ")).expect(&error);
+    listed.split('`').skip(1).step_by(2).map(str::to_owned).collect()
 }
 
 fn campaign_fields(document: &Value) -> BTreeSet<String> {
