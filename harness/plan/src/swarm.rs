@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 use hearsay_core::{NodeId, ReadRepair, Reconciliation};
 use hearsay_faults::{ActiveFaults, Pair, RingChange};
-use hearsay_workloads::{DataKind, Expectation, Level, Mix, RECOVERY, stream};
+use hearsay_workloads::{DataKind, Expectation, Level, Mix, stream};
 use rand::RngExt;
 
 use super::Endpoint;
@@ -134,7 +134,8 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
             sampled.faults.as_ref(),
             &sampled.phases,
         );
-        sampled.expect.extend(campaign.expect.get(RECOVERY).map(|expected| (RECOVERY.to_owned(), *expected)));
+        let fixed = campaign.expect.iter().filter(|(model, _)| campaign.fixed_models.contains(*model));
+        sampled.expect.extend(fixed.map(|(model, expected)| (model.clone(), *expected)));
     }
     for expectation in sampled.expect.values_mut().filter(|expectation| **expectation == Expectation::Violated) {
         *expectation = Expectation::Any;
@@ -314,7 +315,7 @@ mod tests {
             if plan.cluster.reconciliation == Reconciliation::Rateless {
                 rateless += 1;
                 assert_eq!(Plan::from_yaml(std::path::Path::new("p"), &plan.to_yaml()).unwrap(), plan);
-                assert_eq!(plan.drawn.pop().unwrap(), "rateless reconciliation");
+                assert_eq!(plan.drawn.extract_if(.., |it| it == "rateless reconciliation").count(), 1);
                 plan.cluster.reconciliation = Reconciliation::Merkle;
             }
             assert_eq!(plan, make_swarm_plan(&fixed, seed));

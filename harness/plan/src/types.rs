@@ -22,6 +22,9 @@ use crate::subject::Levels;
 use hearsay_faults::nodes::parse_number;
 use hearsay_faults::{Fault, RingChange, Trigger};
 
+/// For each model, the keys that it does not cover.
+pub type ExemptKeys = BTreeMap<String, BTreeSet<String>>;
+
 /// A complete description of a run, including every operation and fault.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -63,6 +66,12 @@ pub struct Plan {
     pub phases: Phases,
     /// The expected verdict of each checker: `holds`, `violated` or `any`.
     pub expect: BTreeMap<String, hearsay_workloads::Expectation>,
+    /// The models that must not be violated, but that the campaign was not written to test.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub secondary_models: BTreeSet<String>,
+    /// The keys of a scenario that a promise does not cover, because they belong to a command or to a weaker level.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub exempt_keys: ExemptKeys,
     /// Whether a subject can pass without final reads of every key, and without opportunities for anomalies. Only the
     /// migration of a stored plan sets this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -86,6 +95,9 @@ pub struct Plan {
     pub leader_faults: Vec<String>,
     /// The faults, sorted by start time.
     pub faults: Vec<PlannedFault>,
+    /// The kinds of faults without which the run can pass.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub optional_faults: BTreeSet<String>,
     /// The ID of the last fault, if it is never healed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lasting_fault: Option<String>,

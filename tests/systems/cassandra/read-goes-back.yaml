@@ -18,4 +18,4 @@ steps:
   - heal
   - repair: n1
 
-expect: {monotonic-reads: violated}
+expect: {monotonic-reads: violated, convergence: any}

@@ -19,4 +19,4 @@ steps:
   - wait: converged
   - read: {key: x, via: n3}
 
-expect: {linearizable: violated}
+expect: {linearizable: violated, convergence: any}

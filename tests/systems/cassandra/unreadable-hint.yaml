@@ -16,4 +16,4 @@ steps:
   - wait: converged  # n1 delivers its hints.
   - read: {key: x, via: n2}
 
-expect: {linearizable: violated}
+expect: {linearizable: violated, convergence: any}

@@ -16,4 +16,4 @@ steps:
   - wait: converged
   - read: {key: x, via: n1}
 
-expect: {linearizable: violated}
+expect: {linearizable: violated, convergence: any}

@@ -68,7 +68,7 @@ pub(super) fn all_guarantees(
     expected_in_zones(cluster, workload, faults, phases).into_iter().chain(further).collect()
 }
 
-/// Returns the models that the cluster guarantees but the campaign does not expect to hold. Models
+/// Returns the models that the cluster guarantees, but that the campaign neither names nor expects by default. Models
 /// that a stronger guarantee implies are omitted.
 pub fn expects_less(campaign: &Campaign) -> Vec<Promise> {
     let Campaign { cluster, workload, faults, phases, expect, .. } = campaign;
@@ -76,7 +76,7 @@ pub fn expects_less(campaign: &Campaign) -> Vec<Promise> {
         return Vec::new();
     }
     let promised = promised((cluster, &campaign.zones), workload, faults.as_ref(), phases);
-    let expects = |model: &str| expect.get(model) == Some(&Expectation::Holds);
+    let expects = |model: &str| expect.get(model) == Some(&Expectation::Holds) || campaign.fixed_models.contains(model);
     let is_promised = |model: &str| promised.iter().any(|promise| promise.model == model);
     let is_implied = |model: &str| match model {
         "linearizable" | "scans" | "convergence" | "acknowledged-writes" => false,

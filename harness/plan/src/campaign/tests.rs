@@ -248,7 +248,8 @@ fn omitted_keys_have_defaults() {
     assert_eq!(campaign.expect["convergence"], Expectation::Holds);
     assert_eq!(campaign.expect["monotonic-reads"], Expectation::Violated);
     assert_eq!(campaign.expect["availability"], Expectation::Any);
-    assert_eq!(campaign.expect.len(), campaign.workload.checkers().len());
+    assert_eq!(campaign.expect["recovery"], Expectation::Holds);
+    assert_eq!(campaign.expect.len(), campaign.workload.checkers().len() + 1);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //!
 //! A *subject* is a third-party system under test.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::{ClusterConfig, Hints, ReadRepair, Reconciliation};
 use hearsay_workloads::{Expectation, Level, WorkloadSpec};
@@ -42,15 +42,18 @@ pub struct Campaign {
     pub script: Option<Script>,
     /// The settings that swarm testing varies from seed to seed.
     pub swarm: Swarm,
-    /// The expected verdict of each checker. If the file has an `expect` section, checkers that it
-    /// omits default to `any`.
+    /// The expected verdict of each checker, including the defaults.
     pub expect: BTreeMap<String, Expectation>,
+    /// The models whose expectations do not follow from the cluster's guarantees.
+    pub fixed_models: BTreeSet<String>,
+    /// The models that must not be violated, but that the campaign was not written to test.
+    pub secondary_models: BTreeSet<String>,
     /// The minimum and maximum of each counter, summed over all processes of all nodes.
     pub limits: BTreeMap<String, (u64, u64)>,
     /// The campaign's patterns for the nodes' logs. The subject may add its own.
     pub log_patterns: crate::LogPatterns,
-    /// Whether `expect` was derived from the cluster's guarantees under these faults
-    /// ([`crate::promises`]), because the file has no `expect` section.
+    /// Whether the expectations of all but the `fixed_models` are the cluster's guarantees under these faults
+    /// ([`crate::promises`]).
     pub by_promise: bool,
     /// Whether the cluster uses SWIM because of its size, and not because the file selects it.
     pub is_swim_by_default: bool,
@@ -86,6 +89,7 @@ pub struct Script {
     pub(crate) spares: u16,
     /// The ID of the fault that is never healed.
     pub(crate) lasting_fault: Option<String>,
+    pub(crate) exempt_keys: crate::ExemptKeys,
 }
 
 /// The fault of a step.
@@ -209,6 +213,8 @@ pub struct FaultSchedule {
     pub kinds: Vec<FaultKind>,
     /// The kinds from which the fault that is never healed is sampled.
     pub lasting: Vec<FaultKind>,
+    /// The names of the kinds without which a run can pass.
+    pub optional: BTreeSet<String>,
 }
 
 impl FaultSchedule {
@@ -254,6 +260,6 @@ impl FaultSchedule {
     /// Returns a copy with only the background kinds, or with only the other kinds.
     pub fn only(&self, background: bool) -> FaultSchedule {
         let kinds = self.kinds.iter().filter(|kind| kind.is_background() == background).cloned().collect();
-        FaultSchedule { kinds, lasting: Vec::new(), ..*self }
+        FaultSchedule { kinds, lasting: Vec::new(), optional: self.optional.clone(), ..*self }
     }
 }

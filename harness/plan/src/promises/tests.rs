@@ -142,16 +142,18 @@ fn a_campaign_without_expectations_has_those_that_are_promised() {
 }
 
 #[test]
-fn guarantees_missing_from_the_expectations_are_reported() {
-    let shipped = hearsay_workloads::campaign("quickstart").expect("it ships");
-    let omitted = |text: &str| -> Vec<&str> {
-        let campaign = parse("my.yaml", text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
+fn guarantees_that_are_neither_derived_nor_named_are_reported() {
+    let omitted = |workload: &str, expect: &str| -> Vec<&str> {
+        let text = format!(
+            "campaign: c\ncluster: {{nodes: 3}}\nworkload: {{{workload}: {{clients: 2, rate: 10}}}}\n\
+             phases: {{warmup: 1s}}\nexpect: {{{expect}}}"
+        );
+        let campaign = parse("my.yaml", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"));
         expects_less(&campaign).iter().map(|promise| promise.model).collect()
     };
-    assert_eq!(omitted(shipped), [""; 0]);
-    assert_eq!(omitted(&shipped.replace("  read-your-writes: holds\n", "")), [""; 0], "it follows from linearizable");
-    assert_eq!(omitted(&shipped.replace("  linearizable: holds\n", "  linearizable: any\n")), ["linearizable"]);
-    assert_eq!(omitted(&shipped.replace("  convergence: holds\n", "")), ["convergence"]);
+    assert_eq!(omitted("register", "linearizable: any"), [""; 0]);
+    assert_eq!(omitted("broadcast", "availability: any"), ["convergence"]);
+    assert_eq!(omitted("broadcast", "convergence: any"), [""; 0]);
 }
 
 #[test]

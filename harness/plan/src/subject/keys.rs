@@ -86,7 +86,7 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
          `leader` requests."),
     key!("promises", Shape::Dictionary("workload", &Shape::OneOrMore(&Shape::Text("model"))), default "{}",
         "The system's guarantees for each workload, such as `{register: [convergence, monotonic-reads]}`. A campaign \
-         without `expect` requires them to hold."),
+         requires them to hold, unless its `expect` names them."),
     key!("session", Shape::Word(&["client", "connection"]), unset "until Hearsay restarts the client program",
         "The lifetime of the session guarantees. With `client`, they survive even a restart of the client program. \
          With `connection`, they last for one connection."),

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_faults::reading::join;
-use hearsay_workloads::WorkloadSpec;
+use hearsay_workloads::{ScanSpec, WorkloadSpec};
 use serde::{Deserialize, Serialize};
 
 use super::behavior::Behavior;
@@ -178,6 +178,21 @@ impl Subject {
                 || self.levels.promise(workload, checker)
         };
         at_levels.map(String::as_str).chain(always()).map(|checker| (checker, must_hold(checker))).collect()
+    }
+
+    /// Works like [`Subject::promised_checkers`], but adapts the models to the operations of the workload.
+    pub(crate) fn promises_for(&self, workload: &WorkloadSpec) -> BTreeMap<&str, bool> {
+        let mut promised = self.promised_checkers(workload.name());
+        if workload.name() == "set" && workload.load().mix.delete > 0 {
+            // These models describe grow-only sets. Like them, `eventual` allows stale reads.
+            for must_hold in ["set", "set-full"].map(|model| promised.remove(model)).into_iter().flatten() {
+                *promised.entry("eventual").or_default() |= must_hold;
+            }
+        }
+        if matches!(workload, WorkloadSpec::Scan(scan) if scan.has_range_deletes()) {
+            promised.retain(|model, _| !ScanSpec::CHECKERS.contains(model) || ScanSpec::RANGE_CHECKERS.contains(model));
+        }
+        promised
     }
 
     /// Returns the models that must hold for a workload at the selected levels. A model that they

@@ -145,11 +145,9 @@ fn warn_about_unchecked_guarantees(name: &str, campaign: &Campaign) {
     }
     let guarantees: String =
         unchecked.iter().map(|promise| format!("  {}: {}\n", promise.model, promise.reason)).collect();
-    let needs_expect = campaign.workload.kind().is_fully_replicated();
-    let alternative = if needs_expect { "" } else { ", or remove `expect` to require all guarantees" };
     warn(&format!(
         "{name} does not require every guarantee of its cluster configuration:\n{guarantees}\
-         help: set these models to `holds` under `expect`{alternative}"
+         help: set these models to `holds` or `any` under `expect`"
     ));
 }
 

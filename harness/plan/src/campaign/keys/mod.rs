@@ -57,8 +57,9 @@ pub const CAMPAIGN_KEYS: &[KeySpec] = &[
             Shape::Dictionary("model", &Shape::Word(&["holds", "violated", "any"])),
             Shape::Word(&[super::expectations::ALL_GUARANTEES]),
         ]),
-        unset "the guarantees of the cluster configuration, or the subject's `promises`",
-        "The expected verdict of each model, such as `{convergence: holds}`. With Hearsay's own node, it is required \
+        unset "`recovery`, and the guarantees of the cluster configuration or the subject's `promises`",
+        "The expected verdict of each model, such as `{convergence: holds}`. A model that it does not name keeps its \
+         default, so only `any` waives a promise. With Hearsay's own node, it is required \
          for the `broadcast` and `options` workloads. For its key-value workloads, `all-guarantees` expects every \
          guaranteed model, including those that do not run by default."),
     key!("limits", Shape::Dictionary("name", &Shape::Either(&[Shape::Range(&Shape::Integer(0, u64::MAX)), QUANTITY])),
@@ -155,6 +156,9 @@ pub(super) const FAULTS_KEYS: &[KeySpec] = &[
     key!("lasting", Shape::List(&Shape::Any("fault")), unset "every fault is healed",
         "The choices for a last fault that is [never healed](recovery.md#faults-that-are-never-healed), such as \
          `[{crash: {nodes: one}}]`."),
+    key!("optional", Shape::OneOrMore(&Shape::Text("kind of fault")), unset "every fault is required",
+        "The kinds of faults without which a run can pass, such as `[power-cut, links]` for a container that \
+         [lacks their devices](../sandbox.md#missing-devices). The report names those that did not happen."),
     key!("silent_power_cuts", Shape::Boolean, unset "the subject's value, or `true`",
         "Whether a machine sends nothing after `power-cut` and `replace`. If false, it closes and refuses TCP \
          connections as after a crash. Requires a subject."),
@@ -190,20 +194,20 @@ pub(super) const SWARM_KEYS: &[KeySpec] = &[
     key!("faults", RANDOM_OR_FIXED, default "random",
         "Whether a run may omit some of the faults. Use `fixed` if an expectation or a limit depends on all of them."),
     key!("read_level", Shape::OneOrMore(&workload::READ_LEVELS), unset "not varied",
-        "The read levels to choose from. Levels that need more replicas than a run has are skipped. Not allowed with \
-         `expect`."),
+        "The read levels to choose from. Levels that need more replicas than a run has are skipped. Not allowed if \
+         `expect` requires a model to hold."),
     key!("write_level", Shape::OneOrMore(&workload::WRITE_LEVELS), unset "not varied",
         "The write levels to choose from. Levels that need more replicas than a run has are skipped. Not allowed \
          with `expect`."),
     key!("hints", Shape::OneOrMore(shape_of("hints")), unset "not varied",
-        "The hinted handoff modes to choose from. Not allowed with `expect`."),
+        "The hinted handoff modes to choose from. Not allowed if `expect` requires a model to hold."),
     key!("sloppy", Shape::OneOrMore(&Shape::Boolean), unset "not varied",
-        "The values of `cluster.sloppy` to choose from. Not allowed with `expect`."),
+        "The values of `cluster.sloppy` to choose from. Not allowed if `expect` requires a model to hold."),
     key!("value_bytes", Shape::Range(&workload::VALUE_SIZE), unset "not varied",
         "The minimum size of a value, in bytes."),
     key!("tombstone_grace", Shape::Range(shape_of("tombstone_grace")), unset "not varied",
-        "The age at which tombstones are removed. It must be at least `cluster.request_timeout`. Not allowed with \
-         `expect`."),
+        "The age at which tombstones are removed. It must be at least `cluster.request_timeout`. Not allowed if \
+         `expect` requires a model to hold."),
     key!("merkle_depth", Shape::Range(shape_of("merkle_depth")), unset "not varied",
         "The depth of the Merkle trees. A shallower tree has more keys in each leaf."),
     key!("reconciliation", Shape::OneOrMore(shape_of("reconciliation")), unset "not varied",

@@ -4,7 +4,7 @@ use hearsay_faults::reading::{Key, Mistake, Mistakes, Node, Place, Value};
 
 use super::paths::{FIXED_KEYS, Paths, Step, assign, dotted, entry, switched_workload};
 use crate::campaign::load::{Source, find, load};
-use crate::campaign::parse::{parse_tree, with_implied_workload};
+use crate::campaign::parse::{is_all_guarantees, parse_tree, with_implied_workload};
 use crate::campaign::{Campaign, CampaignError};
 
 use super::{Override, OverrideError};
@@ -49,11 +49,11 @@ fn load_edited(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Re
         editor.apply(index, &path)?;
     }
     let mut resolved = editor.resolve(&nested, &editor.parameters()?)?;
-    // Expectations come last, because the derived ones depend on the other keys.
+    // Expectations come last, because the guarantees depend on the other keys.
     resolved.sort_by_key(|(_, path)| (path[0].name == "expect", path.len()));
     for (index, path) in resolved {
         if path[0].name == "expect" {
-            editor.write_derived_expectations(index)?;
+            editor.write_all_guarantees(index);
         }
         editor.apply(index, &editor.spelled_as_in_file(path))?;
     }
@@ -159,23 +159,13 @@ impl Editor<'_> {
         }
     }
 
-    /// Adds an `expect` section with the derived expectations if the campaign lists none. An override
-    /// of one expectation would otherwise discard all the others.
-    fn write_derived_expectations(&mut self, index: usize) -> Result<(), OverrideError> {
-        if entry(&self.root, "expect").is_some_and(|node| matches!(node.value, Value::Map(_))) {
-            return Ok(());
+    /// Replaces `expect: all-guarantees` by the map that it stands for, so that an override can change one entry.
+    fn write_all_guarantees(&mut self, index: usize) {
+        if !entry(&self.root, "expect").is_some_and(is_all_guarantees) {
+            return;
         }
-        // A campaign whose expectations cannot be derived is invalid until the override is applied.
-        let Ok((campaign, _)) = parse_tree(&self.root, &self.source.text, &self.source.directory) else {
-            return Ok(());
-        };
-        if self.is_swarm && campaign.by_promise {
-            return Err(self.error(
-                index,
-                "with --swarm, the expectations of this campaign are derived anew for each seed\n\
-                 help: remove --swarm, or set all expectations with `expect={...}`",
-            ));
-        }
+        // An invalid campaign is reported after the overrides have been applied.
+        let Ok((campaign, _)) = parse_tree(&self.root, &self.source.text, &self.source.directory) else { return };
         let place = place_of(index);
         let pair = |name: &str, value| (Key { place, name: name.to_owned() }, Node { place, value });
         let derived = campaign.expect.iter().map(|(checker, verdict)| pair(checker, Value::Text(verdict.to_string())));
@@ -183,7 +173,6 @@ impl Editor<'_> {
             entries.retain(|(key, _)| key.name != "expect");
             entries.push(pair("expect", Value::Map(derived.collect())));
         }
-        Ok(())
     }
 
     /// Parses the edited tree. A warning about an override is an error.

@@ -95,7 +95,6 @@ fn errors_point_at_the_option() {
         (&["key_choice=zipf", "hot={keys: 1, share: 5}"], false, "--set key_choice=zipf: `key_choice` has no effect"),
         (&["swarm.rate=[1, 2]"], false, "no effect without --swarm"),
         (&["clients=3"], true, "--set clients=3: `clients` has no effect, because --swarm varies it"),
-        (&["expect.regular=any"], true, "derived anew for each seed"),
         (&["rate="], false, "a value of `rate` is missing"),
         (&["rate=#5"], false, "is an empty value in YAML"),
         (&["rate=[1"], false, "invalid YAML"),

@@ -2,6 +2,8 @@
 //!
 //! A *spare* is a node that is not a member initially and can join later.
 
+use std::collections::BTreeSet;
+
 use super::ring::check_spares;
 use super::target::Entry;
 use super::when::trigger_problem;
@@ -47,7 +49,10 @@ pub(super) fn read_faults(
     let at_once = at_once?;
     let spares = spares?;
     let at_leader = at_leader?;
-    let schedule = FaultSchedule { between, at_once, spares, at_leader, kinds, lasting: lasting.unwrap_or_default() };
+    let lasting = lasting.unwrap_or_default();
+    let optional = fields.get("optional").map(|node| read_optional(node, reader));
+    let optional = optional.unwrap_or_default();
+    let schedule = FaultSchedule { between, at_once, spares, at_leader, kinds, lasting, optional };
     check_spares(&schedule, node, reader);
     if let Some(choice) = fields.get(SILENT)
         && reader.flag(choice, SILENT).is_some()
@@ -125,6 +130,15 @@ pub(super) fn read_faults(
         return None;
     }
     Some(schedule)
+}
+
+/// Reads `optional`. A kind that the campaign does not list is allowed, so that one `--set` suits a batch of campaigns.
+fn read_optional(node: &Node, reader: &mut Reader) -> BTreeSet<String> {
+    let names = Vec::from_iter(FAULT_KINDS.iter().map(|(name, _)| *name));
+    let allowed = names.join(", ");
+    let items = reader.one_or_more(node, "optional", "a list such as [power-cut, links]").unwrap_or_default();
+    let kind = |word: &str| names.contains(&word).then(|| word.to_owned());
+    items.iter().filter_map(|item| reader.word(item, "optional", &allowed, kind)).collect()
 }
 
 /// Records in a subject whether its dead machines are silent, unless the valid `faults` section has no use for that.

@@ -1,6 +1,6 @@
 //! Parses a campaign file into a validated [`Campaign`], and records the position of each error.
 //!
-//! This module reads the top-level keys and the `phases`, `limits` and `expect` sections.
+//! This module reads the top-level keys and the `phases` and `limits` sections.
 //! Its submodules read the other sections.
 //!
 //! A *subject* is a third-party system under test. `dcc` (dotted causal containers) is the conflict
@@ -9,6 +9,7 @@
 mod cluster;
 mod command;
 mod custom;
+mod expect;
 mod faults;
 mod gossip;
 mod preload;
@@ -27,32 +28,29 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::measures::Measure;
-use crate::script::{Step, Task};
 use hearsay_core::ClusterConfig;
-use hearsay_workloads::{ASSERTIONS, Expectation, OPERATIONS_MAX, RECOVERY, RESTARTS, Setting, WorkloadSpec};
+use hearsay_workloads::{Expectation, OPERATIONS_MAX, Setting, WorkloadSpec};
 
 pub(crate) use self::cluster::default_config as default_cluster;
 use self::cluster::{default_to_swim, read_cluster};
+pub(super) use self::expect::is_all_guarantees;
 use self::faults::read_faults;
 use self::ring::check_ring;
 pub(super) use self::steps::with_implied_workload;
-use self::subject::{
-    check_maelstrom, check_subject, read_subject, read_subject_cluster, requires_own_node, subject_expectations,
-};
+use self::subject::{check_maelstrom, check_subject, read_subject, read_subject_cluster};
 use self::subject_settings::{read_parameters, take_named_levels, use_default_levels};
 use self::swarm::{SwarmContext, read_swarm};
 use self::workload::read_workload;
 use crate::bounds::{BROADCASTS_MAX, NAMES_ALLOWED, is_campaign_name};
-use crate::campaign::expectations::{ALL_GUARANTEES, all_guarantees, expected_in_zones};
 use crate::campaign::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
-use crate::campaign::types::{Campaign, FaultSchedule, Phases, Swarm};
+use crate::campaign::types::{Campaign, FaultSchedule, Phases, Script, Swarm};
 use crate::campaign::unused_keys::{audit, refuse_node_keys};
 use crate::preload::PRELOAD;
 use crate::script::{STEPS, starts_workload};
 use crate::subject::Subject;
 use crate::targets::{Cluster, count};
-use crate::{FORBIDDEN_LOGS, LogPatterns, Zones};
-use hearsay_faults::reading::{Fields, Mistake, Mistakes, Node, Place, Reader, Value, join, show_ms};
+use crate::{LogPatterns, Zones};
+use hearsay_faults::reading::{Fields, Mistake, Mistakes, Node, Place, Reader, Value, show_ms};
 
 /// Parses the text of a campaign. `file` is the file name to show in errors.
 ///
@@ -141,56 +139,17 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     };
 
     let workload_spec = workload.as_ref().map(|workload| &workload.spec);
-    let by_promise = subject.is_none()
-        && scenario.is_none()
-        && fields.get("expect").is_none()
-        && workload_spec.is_some_and(has_derived_expectations);
-    let main_checker = if scenario.is_none() { workload_spec.and_then(WorkloadSpec::main_checker) } else { None };
-    let is_derivable = workload_spec.is_none_or(has_derived_expectations);
-    let derive = |rule: fn((&ClusterConfig, &Zones), &WorkloadSpec, Option<&FaultSchedule>, &Phases) -> _| {
-        Some(rule((config?, &zones), workload_spec?, faults.as_ref()?.as_ref(), &phases.as_ref()?.0))
+    let context = expect::Context {
+        fields: &fields,
+        subject: loaded_subject,
+        cluster: config,
+        zones: &zones,
+        workload: workload_spec,
+        faults: faults.as_ref().map(Option::as_ref),
+        phases: phases.as_ref().map(|(phases, _)| phases),
+        steps: planned_steps.map(|(steps, _)| steps),
     };
-    let mut expect = match (&subject, fields.get("expect")) {
-        _ if let Some((steps, _)) = planned_steps => {
-            steps::read_expectations(&fields, steps, workload_spec?, loaded_subject, reader)
-        }
-        (Some(subject), None) => {
-            subject_expectations(subject.as_ref()?, workload_spec.zip(fields.get("workload"))?, reader)
-        }
-        (None, None) if workload_spec.is_none() && fields.get("workload").is_some() => None,
-        (None, None) if by_promise => derive(expected_in_zones),
-        (None, Some(Node { value: Value::Text(word), .. })) if word == ALL_GUARANTEES && is_derivable => {
-            derive(all_guarantees)
-        }
-        (None, None) if main_checker.is_some() => Some(BTreeMap::new()),
-        (subject, _) => fields
-            .need("expect", reader)
-            .and_then(|node| read_expectations(node, workload_spec, subject.is_some(), loaded_subject, reader)),
-    };
-
-    if let Some(expect) = &mut expect
-        && let Some(checker) = main_checker
-        && planned_steps.is_none()
-    {
-        expect.entry(checker.to_owned()).or_insert(Expectation::Holds);
-    }
-    let injects = |step: &Step| matches!(step.task, Task::Inject { .. });
-    let has_faults =
-        fields.get("faults").is_some() || planned_steps.is_some_and(|(steps, _)| steps.iter().any(injects));
-    if let Some(expect) = expect.as_mut()
-        && has_faults
-        && fields.get("expect").is_none()
-    {
-        expect.insert(RECOVERY.to_owned(), Expectation::Holds);
-    }
-    let has_minimum = workload_spec.is_some_and(|workload| workload.load().success_in_faults_percent.is_some());
-    let names_availability = fields.get("expect").is_some_and(|node| steps::entry(node, "availability").is_some());
-    if let Some(expect) = expect.as_mut()
-        && has_minimum
-        && !names_availability
-    {
-        expect.insert("availability".to_owned(), Expectation::Holds);
-    }
+    let expect = expect::read_expectations(&context, reader);
 
     let given_workload = workload_spec.zip(fields.get("workload"));
     if let Some((workload, node)) = given_workload {
@@ -206,7 +165,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
             && let Some((phases, _)) = &phases
             && let Some(expect) = &expect
         {
-            check_broadcast_count(&workload.spec, workload.rate_place, phases, expect, reader);
+            check_broadcast_count(&workload.spec, workload.rate_place, phases, &expect.all, reader);
         }
     }
 
@@ -220,8 +179,8 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
                 workload: &workload.spec,
                 phases,
                 place: *place,
-                expect,
-                by_promise,
+                expect: &expect.named,
+                by_promise: expect.follow_guarantees(),
             };
             read_swarm(node, &context, fields.get("faults"), reader)
         }
@@ -246,8 +205,9 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         }
         _ => None,
     };
+    let expect = expect?;
     if fields.get("faults").is_some() {
-        workload_settings::default_cold_keys(&mut workload, expect.as_ref()?, &phases.as_ref()?.0);
+        workload_settings::default_cold_keys(&mut workload, &expect.all, &phases.as_ref()?.0);
     }
 
     let mut campaign = Campaign {
@@ -267,12 +227,16 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         preload,
         phases: phases?.0,
         faults: faults?,
-        script: scenario.as_ref().map(|(parsed, _)| parsed.script.clone()),
+        script: scenario
+            .as_ref()
+            .map(|(parsed, _)| Script { exempt_keys: expect.exempt_keys.clone(), ..parsed.script.clone() }),
         swarm: swarm?,
-        expect: expect?,
+        fixed_models: expect::fixed_models(&expect),
+        secondary_models: expect.secondary,
+        by_promise: expect.is_derived,
+        expect: expect.all,
         limits: limits?,
         log_patterns,
-        by_promise,
         is_swim_by_default: false,
         warnings: Vec::new(),
     };
@@ -374,17 +338,6 @@ fn check_own_node(
     }
 }
 
-/// Returns whether the expected verdicts of this workload follow from the cluster's guarantees. The
-/// cost and reach of broadcasts depend on more than replicas and levels.
-fn has_derived_expectations(workload: &WorkloadSpec) -> bool {
-    let has_own_checker = match workload {
-        WorkloadSpec::Register(_) => false,
-        WorkloadSpec::Data(_) => true,
-        _ => workload.main_checker().is_some(),
-    };
-    !workload.kind().is_fully_replicated() && !has_own_checker
-}
-
 /// Checks that Hearsay's own node can report all deliveries, if an expectation depends on them.
 fn check_broadcast_count(
     workload: &WorkloadSpec,
@@ -483,68 +436,4 @@ fn read_limits(node: &Node, is_subject: bool, reader: &mut Reader) -> Option<BTr
         limits.extend(limit.map(|limit| (key.name.clone(), limit)));
     }
     Some(limits)
-}
-
-fn read_expectations(
-    node: &Node,
-    workload: Option<&WorkloadSpec>,
-    is_subject: bool,
-    subject: Option<&Subject>,
-    reader: &mut Reader,
-) -> Option<BTreeMap<String, Expectation>> {
-    let allowed = || join(["holds", "violated", "any"]);
-    let entries = reader.map(node, "expect", "a map from models to verdicts, such as {convergence: holds}")?;
-    let mut checkers = workload.map_or_else(Vec::new, |workload| workload.checkers().to_vec());
-    let mut on_demand = workload.map_or_else(Vec::new, |workload| workload.checkers_on_demand());
-    if is_subject {
-        // A subject runs only the checkers that its campaign names, and none that need the state
-        // reported by Hearsay's own node.
-        on_demand.append(&mut checkers);
-        on_demand.retain(|checker| !requires_own_node(checker, workload, subject));
-        on_demand.extend([RESTARTS, ASSERTIONS]);
-    }
-    on_demand.extend([FORBIDDEN_LOGS, PRELOAD, RECOVERY]);
-
-    let mut expect: BTreeMap<String, Expectation> =
-        checkers.iter().map(|checker| ((*checker).to_owned(), Expectation::Any)).collect();
-    // The main checker must hold unless the campaign names it.
-    expect.retain(|checker, _| workload.and_then(WorkloadSpec::main_checker) != Some(checker));
-
-    for (checker, value) in entries {
-        let expectation = reader.word(value, &checker.name, &allowed(), |word| word.parse().ok());
-        if let Some(workload) = workload
-            && !checkers.contains(&checker.name.as_str())
-            && !on_demand.contains(&checker.name.as_str())
-        {
-            let message = match is_subject && requires_own_node(&checker.name, Some(workload), subject) {
-                true if checker.name == "convergence" => {
-                    "`convergence` is not applicable to a subject unless it has a \
-                    client program and runs the `register` or `broadcast` workload"
-                        .to_owned()
-                }
-                true if checker.name == "hints-drained" => {
-                    "`hints-drained` is not applicable to a subject unless it has `pending_work: true`".to_owned()
-                }
-                false if matches!(workload, WorkloadSpec::Scan(scan) if scan.has_range_deletes()) => {
-                    format!("with range deletes, the `scan` workload has no model `{}`", checker.name)
-                }
-                true => {
-                    format!("`{}` is not applicable to a subject, whose nodes do not report their data", checker.name)
-                }
-                false if workload.name() == "set" && ["set", "set-full", "removals"].contains(&&*checker.name) => {
-                    "`removals` needs `remove` in the workload's `mix`, and `set` and `set-full` need a mix without it"
-                        .to_owned()
-                }
-                false => format!("the `{}` workload has no model `{}`", workload.name(), checker.name),
-            };
-            let available = [checkers.as_slice(), &on_demand].concat();
-            let diagnostic = Mistake::new(checker.place, message).allowed(join(available.iter().copied()));
-            reader.note_nearest(diagnostic, &checker.name, &available);
-        }
-
-        if let Some(expectation) = expectation {
-            expect.insert(checker.name.clone(), expectation);
-        }
-    }
-    Some(expect)
 }

@@ -108,16 +108,7 @@ pub(super) fn subject_expectations(
     let error_with_choices =
         |message: String| Mistake::new(node.place, message).allowed(join(available.iter().copied()));
 
-    let mut promised = subject.promised_checkers(data);
-    if data == "set" && workload.load().mix.delete > 0 {
-        // These models describe grow-only sets. Like them, `eventual` allows stale reads.
-        for must_hold in ["set", "set-full"].map(|model| promised.remove(model)).into_iter().flatten() {
-            *promised.entry("eventual").or_default() |= must_hold;
-        }
-    }
-    if matches!(workload, WorkloadSpec::Scan(scan) if scan.has_range_deletes()) {
-        promised.retain(|model, _| !ScanSpec::CHECKERS.contains(model) || ScanSpec::RANGE_CHECKERS.contains(model));
-    }
+    let mut promised = subject.promises_for(workload);
     if workload.load().settings.bounds_staleness() {
         promised.insert(hearsay_workloads::STALENESS, true);
     }

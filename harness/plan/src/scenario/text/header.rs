@@ -1,11 +1,12 @@
 //! Writes the sections of a scenario other than its steps.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
 
 use hearsay_core::{SETTINGS, SettingValues};
 use hearsay_faults::reading::{Node, Omitted, Shape, show_ms};
-use hearsay_workloads::{COMMAND, CounterSpec, Expectation, Level, Mix, SetSpec, WorkloadSpec};
+use hearsay_workloads::{COMMAND, CounterSpec, Expectation, Level, MEMBERSHIP, Mix, RECOVERY, SetSpec, WorkloadSpec};
 use serde_json::Value;
 
 use super::{FlowMap, NotExpressible, SUBJECT_FILE, flow, list, serialized, string};
@@ -60,12 +61,28 @@ pub(super) fn write(plan: &Plan, about: &str) -> Result<(String, Option<String>)
     Ok((text, file))
 }
 
-/// Returns the `expect` section.
+/// Returns the `expect` section. It waives the models that the file would expect by default, but the plan does not.
 pub(super) fn expectations(plan: &Plan) -> String {
+    let mut defaults = Vec::new();
+    if let Some(subject) = &plan.subject
+        && (plan.runs_workload() || plan.steps.iter().any(|step| step.operation().is_some()))
+    {
+        let promised = subject.promises_for(&plan.workload);
+        defaults.extend(promised.into_iter().filter_map(|(model, must_hold)| must_hold.then_some(model)));
+    }
+    defaults.extend(plan.workload.main_checker().filter(|model| *model == MEMBERSHIP));
+    defaults.extend((!plan.faults.is_empty()).then_some(RECOVERY));
+    let mut all = BTreeMap::from_iter(defaults.into_iter().map(|model| (model, Expectation::Any)));
+    all.extend(plan.expect.iter().map(|(model, expectation)| (model.as_str(), *expectation)));
+
+    // Only a promise that the file does not name has exempt keys.
+    all.retain(|model, _| !plan.exempt_keys.contains_key(*model));
+    if all.len() > 1 && all.get(STEPS) == Some(&Expectation::Holds) {
+        all.remove(STEPS);
+    }
     let mut expect = FlowMap::default();
-    for (model, expectation) in &plan.expect {
-        let is_default = model == STEPS && *expectation == Expectation::Holds && plan.expect.len() > 1;
-        expect.add_some(model, (!is_default).then_some(expectation));
+    for (model, expectation) in all {
+        expect.add(model, expectation);
     }
     format!("expect: {expect}\n")
 }

@@ -1,18 +1,16 @@
 //! The sections of a campaign whose meaning changes if it has `steps`.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use hearsay_faults::reading::{Fields, Key, Mistake, Node, Place, Reader, Value};
-use hearsay_workloads::{COMMAND, DELETE_RANGE, Expectation, Level, MEMBERSHIP, Setting, WorkloadSpec};
+use hearsay_workloads::{COMMAND, DELETE_RANGE, Setting, WorkloadSpec};
 
-use super::super::subject::subject_expectations;
 use super::{entries, entry, map, walk};
+use crate::Phases;
 use crate::campaign::keys::PHASES_KEYS;
-use crate::script::{Operation, STEPS, Step, Task, nominal_ms, starts_workload, verbs};
-use crate::subject::{self, Direction, standard_workloads};
-use crate::{Phases, Subject};
+use crate::script::{STEPS, Step, nominal_ms, starts_workload, verbs};
+use crate::subject::{self, standard_workloads};
 
 /// The keys of a workload that also apply to the operations of steps. The others describe generated operations.
 const KEYS_OF_STEPS: [&str; 12] = [
@@ -140,89 +138,4 @@ pub(in crate::campaign::parse) fn read_phases(
     }
     let converge_within_ms = fields.number("converge_within", reader)?;
     Some(Phases { warmup_ms: 0, faults_ms: nominal_ms(steps), healed_ms: 0, converge_within_ms })
-}
-
-/// Reads `expect`. A scenario checks only the models that it names, and its own steps.
-pub(in crate::campaign::parse) fn read_expectations(
-    fields: &Fields<'_>,
-    steps: &[Step],
-    workload: &WorkloadSpec,
-    subject: Option<&Subject>,
-    reader: &mut Reader,
-) -> Option<BTreeMap<String, Expectation>> {
-    let has_programs = workload.command().is_some_and(|spec| spec.programs().next().is_some());
-    let main_checker = workload.main_checker().filter(|checker| *checker != COMMAND || has_programs);
-    let is_unnamed = |checker: &str| fields.get("expect").is_some_and(|node| entry(node, checker).is_none());
-    let main_checker = main_checker.filter(|checker| *checker != MEMBERSHIP || !is_unnamed(checker));
-    let has_lower_level = steps.iter().filter_map(Step::operation).any(|it| may_lower_level(it, workload, subject));
-    let has_checks = steps.iter().any(Step::is_check);
-
-    // The history lacks the changes of a command, so a model could take a correct read for a violation.
-    let is_history_complete = !steps.iter().any(|step| matches!(&step.task, Task::Command(it) if !it.is_check));
-    let has_history = steps.iter().any(|step| step.operation().is_some()) || starts_workload(steps);
-    let keeps_promises = subject.is_some_and(|it| it.promises.contains_key(workload.name()));
-    // The replicas must agree in the end, whatever the levels of the operations.
-    let is_kept = |model: &str| !has_lower_level || ["convergence", "eventual"].contains(&model);
-    let keeps_promises = keeps_promises
-        && (!has_lower_level
-            || subject.is_some_and(|it| it.promised_checkers(workload.name()).into_keys().any(is_kept)));
-
-    let mut expect = match (fields.get("expect"), subject) {
-        (Some(node), _) => read_named(node, workload, subject, reader)?,
-        (None, _) if main_checker.is_some() => BTreeMap::new(),
-        (None, _) if has_checks && !(keeps_promises && has_history && is_history_complete) => BTreeMap::new(),
-        (None, Some(subject)) if (keeps_promises || !has_lower_level) && subject.client.exists() => {
-            let mut promised = subject_expectations(subject, (workload, fields.get("workload")?), reader)?;
-            promised.retain(|model, _| is_kept(model));
-            promised
-        }
-        (None, _) if workload.load().success_in_faults_percent.is_some() => BTreeMap::new(),
-        (None, _) => {
-            let error = Mistake::new(fields.get(STEPS)?.place, "the scenario checks nothing");
-            let help = "name a model, as in `expect: {convergence: holds}`, or add a `check` step or `returns`";
-            reader.note(error.help(help));
-            return None;
-        }
-    };
-    for checker in main_checker.into_iter().chain([STEPS]) {
-        expect.entry(checker.to_owned()).or_insert(Expectation::Holds);
-    }
-    if expect[STEPS] == Expectation::Violated && !has_checks {
-        let error = Mistake::new(fields.get("expect")?.place, "no step can violate `steps`");
-        reader.note(error.help("add a `check` step, `returns`, or an `outcome` such as `refused`"));
-    }
-    Some(expect)
-}
-
-/// Returns whether the level of an operation may be below that of the workload, for which the promises are made.
-fn may_lower_level(operation: &Operation, workload: &WorkloadSpec, subject: Option<&Subject>) -> bool {
-    let Some(name) = &operation.level else { return false };
-    let is_read = verbs::is_read(&operation.verb, &operation.action);
-    let direction = if is_read { Direction::Read } else { Direction::Write };
-    if subject.is_some_and(|subject| !subject.levels.names(direction).is_empty()) {
-        return true;
-    }
-    let usual = if is_read { workload.read_level() } else { workload.write_level() };
-    let is_sufficient = |level| level == Level::All || level == usual || (level, usual) == (Level::Quorum, Level::One);
-    !name.parse().is_ok_and(is_sufficient)
-}
-
-fn read_named(
-    node: &Node,
-    workload: &WorkloadSpec,
-    subject: Option<&Subject>,
-    reader: &mut Reader,
-) -> Option<BTreeMap<String, Expectation>> {
-    let named = reader.map(node, "expect", "a map from models to verdicts, such as {convergence: holds}")?;
-    let models = Vec::from_iter(named.iter().filter(|(key, _)| key.name != STEPS).cloned());
-    let mut expect = BTreeMap::new();
-    if !models.is_empty() {
-        let models = Node { place: node.place, value: Value::Map(models) };
-        expect = super::super::read_expectations(&models, Some(workload), subject.is_some(), subject, reader)?;
-        expect.retain(|model, _| entry(node, model).is_some());
-    }
-    if let Some(verdict) = entry(node, STEPS) {
-        expect.insert(STEPS.to_owned(), reader.word(verdict, STEPS, "holds, violated, any", |it| it.parse().ok())?);
-    }
-    Some(expect)
 }

@@ -9,6 +9,7 @@ mod header;
 mod heals;
 mod nodes;
 mod operations;
+mod promises;
 #[cfg(test)]
 mod tests;
 mod waits;
@@ -22,7 +23,8 @@ use hearsay_faults::reading::{Fields, Key, KeyDoc, KeySpec, Mistake, Node, Place
 use hearsay_faults::{FAULT_KINDS, key};
 
 pub(in crate::campaign) use self::header::with_implied_workload;
-pub(super) use self::header::{check_other_sections, read_expectations, read_phases};
+pub(super) use self::header::{check_other_sections, read_phases};
+pub(super) use self::promises::scenario_promises;
 use crate::campaign::types::{Campaign, Script, ScriptedFault};
 use crate::script::{Condition, NodeChoice, STEPS, STEPS_MAX, Step, Task, verbs};
 use crate::targets::Cluster;
@@ -118,7 +120,7 @@ pub(super) fn read_steps(node: &Node, context: Context<'_>, reader: &mut Reader)
     let kinds = map(node.place, [("kinds", Node { place: node.place, value: Value::List(failing_disks) })]);
     let disk_failure = crate::disk::read_failure_mode(Some(&kinds), reader);
     (reader.mistakes.len() == errors_before).then_some(Parsed {
-        script: Script { steps, faults, spares, lasting_fault },
+        script: Script { steps, faults, spares, lasting_fault, exempt_keys: Default::default() },
         lasting_place,
         disk_failure,
         places,

@@ -7,7 +7,7 @@ use crate::steps::{ScenarioFiles, Step, Task};
 use crate::{Plan, make_plan};
 
 const OWN: &str = "cluster: {nodes: 4}\nexpect: {linearizable: holds}";
-const ETCD: &str = "subject: etcd";
+const ETCD: &str = "subject: etcd\nexpect: {linearizable: holds}";
 
 /// Returns a scenario whose first step is on line 3.
 fn scenario(steps: &str, rest: &str) -> String {
