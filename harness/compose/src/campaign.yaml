@@ -18,4 +18,6 @@ phases: {warmup: 2s, faults: LENGTH, healed: 5s}
 # Every run has each of these faults, in a random order. `hearsay list faults` shows all kinds.
 faults:
   between: [500ms, 1s]
+  # Callers that connect for each request leave no connection to drop.
+  optional: [connection-drop]
   kinds:

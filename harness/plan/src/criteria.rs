@@ -41,8 +41,6 @@ pub struct PassCriteria {
     pub many_successes: bool,
     /// This many failures of a kind of operation without a success prevent a pass.
     pub failures_min: u64,
-    /// The machine must be able to inject every kind of fault.
-    pub every_fault: bool,
 }
 
 impl Plan {
@@ -93,7 +91,6 @@ impl Plan {
             final_reads: relies_on_reads,
             many_successes: coverage && relies_on_reads && !may_refuse,
             failures_min: if coverage { 1 } else { 10 },
-            every_fault: !coverage,
         }
     }
 }

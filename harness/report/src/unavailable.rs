@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use hearsay_engine::UnavailableFaults;
 
 pub(crate) const HEADING: &str = "Unavailable faults";
+const REQUIRED: &str = "The run cannot pass without these faults. `hearsay doctor` shows how to get a missing device. To \
+    test without them, list them under `faults.optional` and omit --require-faults.";
 
 /// Returns the sentences of the section: the reason for each kind, and the effect on the verdict.
 pub(crate) fn sentences(unavailable: &UnavailableFaults) -> impl Iterator<Item = &str> {
-    let effect = unavailable.failure().map(|_| "The run cannot pass, because it used --require-faults.");
+    let effect = unavailable.failure().map(|_| REQUIRED);
     unavailable.kinds.iter().map(|fault| fault.explanation.as_str()).chain(effect)
 }
 

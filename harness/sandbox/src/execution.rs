@@ -115,6 +115,7 @@ async fn start_run_and_stop<S: System>(
         let effect = format!("the disks are plain directories ({reason}), so the nodes were only killed");
         unavailable.insert("power-cut", effect);
     }
+    unavailable.extend(faults_on_shared_volumes(plan));
     hearsay_engine::UnavailableFaults::save(plan, directory, unavailable)?;
     machine.events.await_lines(plan.awaited_log_lines());
     if plan.record_events || !plan.triggers.is_empty() || plan.awaited_log_lines().next().is_some() {
@@ -214,22 +215,27 @@ fn plain_disks_reason(system: &impl System) -> Option<&str> {
     system.plain_disks().or_else(|| system.nodes().has_plain_disks().then_some("as requested"))
 }
 
+/// Returns each kind of fault that would have to affect a volume that several nodes share, with the reason.
+fn faults_on_shared_volumes(plan: &Plan) -> BTreeMap<&'static str, String> {
+    let mut kinds = BTreeMap::new();
+    let Some(subject) = &plan.subject else { return kinds };
+    let faults = plan.faults.iter().map(|planned| &planned.fault);
+    for fault in faults.filter(|fault| fault.needs_disks() || fault.kind() == "power-cut") {
+        let roles = fault.processes().into_iter().filter_map(|node| subject.role_of(node));
+        let mut volumes = roles.flat_map(|(_, role)| role.shared_volumes.values());
+        if let Some(volume) = volumes.find(|volume| subject.is_shared_between_nodes(volume)) {
+            kinds.insert(fault.kind(), format!("disk faults do not affect the shared volume `{volume}`"));
+        }
+    }
+    kinds
+}
+
 fn note_plain_disks(outcome: &mut RunOutcome, plan: &Plan, system: &impl System) {
-    let has_power_cuts = plan.faults.iter().any(|planned| planned.fault.kind() == "power-cut");
     let Some(reason) = plain_disks_reason(system) else { return };
     if !plan.disk.is_empty() {
         outcome
             .notes
             .insert(0, format!("the `disk` settings had no effect: the disks are plain directories ({reason})"));
-    }
-    if has_power_cuts {
-        outcome.notes.insert(
-            0,
-            format!(
-                "weaker evidence: the disks are plain directories ({reason}), so the power cuts did not discard \
-             unsynced data, and a node that acknowledges writes before syncing them may go undetected"
-            ),
-        );
     }
 }
 

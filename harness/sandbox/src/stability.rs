@@ -30,7 +30,7 @@ pub(crate) async fn run_and_watch(plan: &Plan, environment: &dyn Environment, no
         problem = watch(plan, environment, nodes) => problem,
     };
     if let Some(message) = problem {
-        outcome.problem(ProblemKind::HealNotProven, message);
+        outcome.problem_at(environment.now(), ProblemKind::HealNotProven, message);
     }
     outcome
 }

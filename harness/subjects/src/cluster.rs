@@ -1,7 +1,7 @@
 //! Sets up and runs the nodes of a subject in the sandbox, including their files, disks and
 //! processes.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::path::Path;
 use std::process::{Child, Command};
 use std::sync::atomic::Ordering;
@@ -123,7 +123,6 @@ pub struct Cluster {
     programs: Option<Programs>,
     assertions: Arc<AssertionFiles>,
     plain_disks: Option<String>,
-    volume_notes: BTreeSet<String>,
 }
 
 impl Cluster {
@@ -212,9 +211,7 @@ impl Cluster {
 
         let clients = ClientSide::new(plan, prober);
         let programs = Programs::new(plan, directory, &operator, &assertions)?;
-        let volume_notes = crate::services::notes_on_shared_volumes(plan, &operator.places);
-        let cluster =
-            Cluster { network, nodes, operator, stored, clients, programs, assertions, plain_disks, volume_notes };
+        let cluster = Cluster { network, nodes, operator, stored, clients, programs, assertions, plain_disks };
         Ok((cluster, died))
     }
 }
@@ -407,7 +404,7 @@ impl System for Cluster {
     }
 
     async fn notes(&self) -> Vec<String> {
-        let of_images = self.operator.image_notes().await.into_iter().chain(self.volume_notes.iter().cloned());
+        let of_images = self.operator.image_notes().await.into_iter();
         of_images.chain(self.clients.untested_deletes()).collect()
     }
 

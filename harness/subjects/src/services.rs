@@ -8,7 +8,6 @@ use futures::future::join_all;
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_plan::subject::StartCondition;
-use hearsay_plan::{Fault, Plan};
 use hearsay_sandbox::{Network, Nodes, ProcessError};
 
 use crate::custom_faults::{FAILURE_CHARACTERS_MAX, quote};
@@ -44,19 +43,6 @@ pub(crate) fn start_independent(places: &Places, nodes: &Nodes, network: &Networ
         }
     }
     Ok(())
-}
-
-/// Returns a note for each shared volume that a planned fault on its node's disk does not reach.
-pub(crate) fn notes_on_shared_volumes(plan: &Plan, places: &Places) -> BTreeSet<String> {
-    let affects_disks =
-        |fault: &&Fault| fault.needs_disks() || !fault.empties().is_empty() || matches!(fault, Fault::PowerCut { .. });
-    let nodes = plan.faults.iter().map(|planned| &planned.fault).filter(affects_disks).flat_map(Fault::processes);
-    let roles = nodes.filter_map(|node| places.subject.role_of(node));
-    let volumes = roles.flat_map(|(_, role)| role.shared_volumes.values());
-    volumes
-        .filter(|volume| places.subject.is_shared_between_nodes(volume))
-        .map(|volume| format!("weaker evidence: disk faults do not affect the shared volume `{volume}`"))
-        .collect()
 }
 
 /// The reason why the nodes could not be started in order.

@@ -96,6 +96,22 @@ fn a_repair_may_fail_during_a_partition() {
 }
 
 #[test]
+fn maintenance_that_failed_during_a_fault_is_repeated() {
+    let campaign = format!(
+        "{DELETES}\nphases: {{warmup: 1s, faults: 6s, healed: 1s}}\nfaults: {{between: 300ms, max_concurrent: 2, \
+         kinds: [partition: {{shapes: isolate-one, for: 4s, weight: 0}}, custom: {{name: flush, for: 500ms, weight: 0}}]}}"
+    );
+    let mut repetitions = 0;
+    for seed in 1..=6 {
+        let run = run(&Case { seed, ..operated() }, &campaign);
+        run.expect(AsExpected);
+        assert!(run.report.faults.iter().all(|fault| fault.bit), "{}", run.text());
+        repetitions += usize::from(run.text().contains("repeated, because it failed"));
+    }
+    assert!(repetitions > 0);
+}
+
+#[test]
 fn a_wait_for_convergence_runs_the_repair() {
     let steps = "steps: [partition: n3, write: x, heal, wait: converged, read-local: {key: x, via: n3, returns: 1}]";
     run(&operated(), steps).expect(AsExpected);

@@ -15,6 +15,7 @@ pub(crate) fn faults(kind: &str, count: usize) -> Plan {
     let mut plan = plan(&Case::default(), &format!("{LIGHT_LOAD}\n{phases}\nfaults: {{between: 1s, kinds: [{kind}]}}"));
     assert!(plan.faults.len() >= count, "{:?}", plan.faults);
     plan.faults.truncate(count);
+    plan.expect.retain(|model, _| model == "regular");
     plan
 }
 

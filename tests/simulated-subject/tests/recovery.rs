@@ -36,9 +36,8 @@ fn a_violation_names_the_fault_the_damage_and_the_error() {
 #[test]
 fn the_expectation_decides_the_outcome_of_a_lasting_outage() {
     for (expect, outcome) in [
-        ("read-your-writes: holds", Unknown),
+        ("read-your-writes: holds", NotConverged),
         ("read-your-writes: holds, recovery: any", AsExpected),
-        ("read-your-writes: holds, recovery: holds", NotConverged),
         ("recovery: violated", AsExpected),
     ] {
         run(&broken(Bug::ShedsWrites), &format!("{LOAD}\n{ONE_CRASH}\nexpect: {{{expect}}}")).expect(outcome);
@@ -50,7 +49,7 @@ fn a_slow_recovery_holds_only_within_its_limit() {
     let slow = with_timing(Timing { read_only: seconds(40), ..Timing::default() });
     let phases = |limit| format!("phases: {{warmup: 45s, faults: 3s, healed: 1s, converge_within: {limit}}}");
     let faults = "faults: {between: 500ms, kinds: [crash: {nodes: one, for: 2s}]}\nexpect: {recovery: holds}";
-    run(&slow, &format!("{LOAD}\n{}\n{faults}", phases("41s"))).expect(AsExpected).expect_text("outage lasted 40.");
+    run(&slow, &format!("{LOAD}\n{}\n{faults}", phases("41s"))).expect(AsExpected).expect_text("outage lasted 39.9");
     expect_violation(&run(&slow, &format!("{LOAD}\n{}\n{faults}", phases("33s"))), "unavailable-node");
 }
 

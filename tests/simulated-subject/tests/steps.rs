@@ -21,6 +21,16 @@ fn a_delete_during_a_partition_must_reach_every_replica() {
 }
 
 #[test]
+fn a_promise_stays_unless_expect_waives_it() {
+    let steps = "steps: [write: x, wait: converged, partition: n1, delete: {key: x, via: n2}, wait: 1s, heal]";
+    let broken = with_bug(Bug::SyncSkipsTombstones, Case::default());
+    let with = |expect: &str| format!("{steps}\nphases: {{converge_within: 3s}}\nexpect: {{{expect}}}");
+    run(&Case::default(), &with("recovery: any")).expect(Outcome::AsExpected);
+    run(&broken, &with("recovery: any")).expect(Outcome::NotConverged);
+    run(&broken, &with("recovery: any, convergence: any")).expect(Outcome::AsExpected);
+}
+
+#[test]
 fn a_former_leader_must_not_serve_a_stale_read() {
     let steps = "write: {key: x, value: 1, via: leader} ; partition: {target: leader, as: old} ; wait: 2s ; \
                  write: {key: x, value: 2, via: leader} ; read: {key: x, via: old, outcome: any}";

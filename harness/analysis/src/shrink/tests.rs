@@ -156,9 +156,7 @@ fn the_unexpected_or_requested_anomaly_is_chosen() {
     assert!(matches!(first, Anomaly::Violation { .. }), "{first}");
     // A node crash takes priority.
     let message = "n2 ended by itself: row 7 is missing".to_owned();
-    report
-        .problems
-        .push(hearsay_engine::report::Problem { kind: hearsay_engine::report::ProblemKind::NodeDied, message });
+    report.problems.push(hearsay_engine::report::Problem::new(hearsay_engine::report::ProblemKind::NodeDied, message));
     let first = choose("a run", &report, &Facts::for_report(&report).unwrap(), &Choice::default()).unwrap();
     assert_eq!(first.to_string(), "a node died: row # is missing");
 }

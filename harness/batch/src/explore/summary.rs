@@ -170,7 +170,10 @@ impl Search {
         if kinds.is_empty() {
             return;
         }
-        let (outcome, messages) = match self.options.require_faults {
+        // The campaign asks for its faults, but not for particular sites.
+        let optional = self.campaign.faults.as_ref().map(|schedule| &schedule.optional);
+        let is_required = |kind: &&str| *kind != DISK_SITES && optional.is_none_or(|it| !it.contains(*kind));
+        let (outcome, messages) = match self.options.require_faults || kinds.iter().any(is_required) {
             true => (Outcome::Unknown, &mut summary.problems),
             false => (Outcome::AsExpected, &mut summary.notes),
         };

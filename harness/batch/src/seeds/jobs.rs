@@ -98,7 +98,7 @@ impl<C: Fn(&Job) -> Command + Sync> Executor for Processes<C> {
 /// Records that a run's files could not be written. The run no longer passes, but a violation
 /// remains a violation.
 pub fn record_store_failure(report: &mut RunReport, message: String) {
-    report.problems.push(Problem { kind: ProblemKind::Harness, message });
+    report.problems.push(Problem::new(ProblemKind::Harness, message));
     report.outcome = report.outcome.max(Outcome::HarnessFailed);
     report.exit_code = report.outcome.exit_code();
 }

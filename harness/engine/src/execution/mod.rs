@@ -254,7 +254,7 @@ impl<'a> Execution<'a> {
         }
         let end = faults?;
         if let Some(problem) = end.problem() {
-            outcome.problem(ProblemKind::HealNotProven, problem);
+            outcome.problem_at(load_stopped, ProblemKind::HealNotProven, problem);
             // A check would mistake the outage, or the unfinished repair, for a violation.
             if has_programs || end == ScheduleEnd::Abandoned {
                 return Err(Stop::Ended);

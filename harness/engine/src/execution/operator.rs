@@ -69,7 +69,7 @@ impl Execution<'_> {
             self.environment.phase("repairing the replicas", None);
             let began = self.now();
             if let Err(error) = self.unless_ended(repair(context, &nodes, self.limit())).await? {
-                outcome.problem(ProblemKind::HealNotProven, format!("after the workload, {error}"));
+                outcome.problem_at(self.now(), ProblemKind::HealNotProven, format!("after the workload, {error}"));
                 // A check would mistake the missing repair for a violation.
                 return Err(Stop::Ended);
             }
@@ -89,7 +89,8 @@ impl Execution<'_> {
                     Unfinished::Work { .. } => "if the system needs longer, raise `phases.converge_within`",
                     Unfinished::Unreported { .. } => "the client program must answer the operation `pending`",
                 };
-                outcome.problem(
+                outcome.problem_at(
+                    self.now(),
                     ProblemKind::HealNotProven,
                     format!("the replicas may still change: {unfinished}; {help}"),
                 );

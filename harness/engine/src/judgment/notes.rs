@@ -47,7 +47,7 @@ pub(crate) fn explain(run: &Run<'_>, findings: &mut Findings) {
     let checks_no_model = plan.expect.keys().all(|name| [RECOVERY, RESTARTS, STEPS].contains(&name.as_str()));
     let no_model = match plan.expect.contains_key(STEPS) {
         true => "only the steps were checked; to check a model too, name it under `expect`",
-        false => "no model of consistency was checked, because `expect` replaces the subject's promises",
+        false => "no model of consistency was checked, because the campaign names none and the subject promises none",
     };
     let lacks_driver = plan.workload.command().is_some_and(|spec| spec.run.is_empty());
     let notes = [

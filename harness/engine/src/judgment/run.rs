@@ -11,7 +11,7 @@ use hearsay_workloads::Expectation;
 
 use super::written_history::WrittenHistory;
 use crate::record::semantics::write_order::orders_writes_by_time;
-use crate::record::{Facts, Problem, Records, RunRecord, Span, derive_semantics, spans};
+use crate::record::{Facts, Problem, ProblemKind, Records, RunRecord, Span, derive_semantics, spans};
 use crate::report::{AppliedRule, JudgedVerdict};
 use crate::schedule::load::availability;
 use crate::schedule::{Load, tombstones_collected};
@@ -99,6 +99,12 @@ impl<'a> Run<'a> {
         self.facts.recovery.as_ref().and_then(|facts| facts.warmup_end).or_else(planned).unwrap_or(0)
     }
 
+    /// Returns the time of the first unexpected exit of a node.
+    pub(crate) fn first_exit(&self) -> Option<u64> {
+        let exits = self.record.outcome.problems.iter().filter(|problem| problem.kind == ProblemKind::NodeDied);
+        exits.filter_map(|exit| exit.time).min()
+    }
+
     /// Returns the operations without those of steps, which may be meant to fail.
     pub(crate) fn workload_spans(&self) -> Vec<&Span<'a>> {
         let Some(plan) = self.plan else { return self.spans().iter().collect() };
@@ -158,7 +164,9 @@ impl Findings {
 
     /// Adds a problem. A stored run may have it already.
     pub(crate) fn add(&mut self, problem: Problem) {
-        self.problems.extend((!self.problems.contains(&problem)).then(|| problem.clone()));
+        if self.problems.iter().all(|it| (it.kind, &it.message) != (problem.kind, &problem.message)) {
+            self.problems.push(problem.clone());
+        }
         self.derived.push(problem);
     }
 

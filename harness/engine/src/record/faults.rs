@@ -19,7 +19,7 @@ pub const FAULT_INJECTION: &str = "fault-injection";
 pub struct UnavailableFaults {
     /// The kinds, sorted by name.
     pub kinds: Vec<UnavailableFault>,
-    /// Whether the user required every kind, with `--require-faults`.
+    /// Whether the run needs one of these kinds. It does unless all are optional, and `--require-faults` is not given.
     pub are_required: bool,
 }
 
@@ -48,12 +48,13 @@ impl UnavailableFaults {
     /// Loads the unavailable faults of a stored run.
     pub(crate) fn load(plan: &Plan, run: &RunDirectory) -> Result<UnavailableFaults, StoreError> {
         let reasons: BTreeMap<String, String> = load_json(&run.path().join(FILE))?.unwrap_or_default();
+        let are_required = reasons.keys().any(|kind| !plan.optional_faults.contains(kind));
         let kinds = reasons.into_iter().map(|(kind, reason)| UnavailableFault {
             count: count_faults(plan, &kind),
             explanation: format!("`{kind}` could not be injected: {reason}."),
             kind,
         });
-        Ok(UnavailableFaults { kinds: kinds.collect(), are_required: false })
+        Ok(UnavailableFaults { kinds: kinds.collect(), are_required })
     }
 
     /// Returns the best outcome that the run can have.

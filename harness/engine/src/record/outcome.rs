@@ -93,27 +93,17 @@ pub struct FaultReport {
 impl RunOutcome {
     /// Records a problem, which prevents the outcome `as expected`.
     pub fn problem(&mut self, kind: ProblemKind, message: impl Into<String>) {
-        self.problems.push(Problem { kind, message: message.into() });
+        self.problems.push(Problem::new(kind, message));
+    }
+
+    /// Records a problem that arose at `time`, so that an earlier event can explain it.
+    pub fn problem_at(&mut self, time: u64, kind: ProblemKind, message: impl Into<String>) {
+        self.problems.push(Problem::new(kind, message).at(time));
     }
 
     /// Returns the value of a result, or records its error as a failure of the harness.
     pub(crate) fn unless_failed<T>(&mut self, result: Result<T, impl std::fmt::Display>) -> Option<T> {
         result.map_err(|error| self.problem(ProblemKind::Harness, error.to_string())).ok()
-    }
-
-    /// Records a problem for each fault that did not take effect or whose recovery was not
-    /// verified.
-    pub(crate) fn note_faults(&mut self) {
-        for fault in self.faults.clone().into_iter().filter(|fault| !fault.left_out) {
-            let title = format!("{} ({})", fault.id, fault.name);
-            if !fault.bit {
-                let message = format!("{title} did not take effect: {}", fault.bit_evidence);
-                self.problem(ProblemKind::FaultDidNotBite, message);
-            } else if !fault.healed {
-                let message = format!("could not verify that {title} was healed: {}", fault.heal_evidence);
-                self.problem(ProblemKind::HealNotProven, message);
-            }
-        }
     }
 
     /// Notes that no operation ran in the healed phase, because the cluster recovered too late.

@@ -11,6 +11,37 @@ pub struct Problem {
     pub kind: ProblemKind,
     /// The description for the user.
     pub message: String,
+    /// The time at which the problem arose, in nanoseconds since the start of the run. A problem of the entire run has
+    /// none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time: Option<u64>,
+    /// The ID of the fault that the problem concerns.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fault: Option<String>,
+}
+
+impl Problem {
+    /// Creates a problem of the entire run.
+    pub fn new(kind: ProblemKind, message: impl Into<String>) -> Problem {
+        Problem { kind, message: message.into(), time: None, fault: None }
+    }
+
+    /// Sets the time at which the problem arose.
+    #[must_use]
+    pub fn at(self, time: u64) -> Problem {
+        Problem { time: Some(time), ..self }
+    }
+
+    /// Sets the fault that the problem concerns.
+    #[must_use]
+    pub fn of_fault(self, id: &str) -> Problem {
+        Problem { fault: Some(id.to_owned()), ..self }
+    }
+
+    /// Returns whether the problem is known to have arisen at or after the time of a `cause`.
+    pub(crate) fn follows(&self, cause: Option<u64>) -> bool {
+        self.time.zip(cause).is_some_and(|(time, cause)| time >= cause)
+    }
 }
 
 /// Kinds of problems.

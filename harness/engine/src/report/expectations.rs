@@ -87,7 +87,7 @@ mod tests {
             outcome,
             verdict: verdict(Judgement::Violated, false),
         };
-        let ineffective = Problem { kind: ProblemKind::FaultDidNotBite, message: String::new() };
+        let ineffective = Problem::new(ProblemKind::FaultDidNotBite, String::new());
         assert_eq!(outcome_of(&[judged(Outcome::Violation)], std::slice::from_ref(&ineffective)), Outcome::Violation);
         assert_eq!(outcome_of(&[judged(Outcome::AsExpected)], &[ineffective]), Outcome::Unknown);
         assert_eq!(outcome_of(&[judged(Outcome::AsExpected)], &[]), Outcome::AsExpected);

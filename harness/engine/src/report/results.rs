@@ -47,7 +47,7 @@ impl RunReport {
         Results { verdicts, unavailable, staleness, coverage, rules }
     }
 
-    /// Makes the outcome `unknown` if a kind of fault was unavailable. A worse outcome remains.
+    /// Makes the outcome `unknown` if a kind of fault was unavailable, even an optional one. A worse outcome remains.
     pub fn require_faults(&mut self) {
         self.unavailable.are_required = true;
         let rule = AppliedRule { rule: UNAVAILABLE_FAULT.to_owned(), effect: RuleEffect::RefusesPass, model: None };

@@ -156,7 +156,7 @@ fn hostile_text_stays_text() {
     report.verdicts = vec![broken];
     report.campaign = HOSTILE.to_owned();
     report.replay = HOSTILE.to_owned();
-    report.problems = vec![Problem { kind: ProblemKind::NodeDied, message: HOSTILE.to_owned() }];
+    report.problems = vec![Problem::new(ProblemKind::NodeDied, HOSTILE.to_owned())];
     report.faults = vec![FaultReport {
         id: "f1".to_owned(),
         name: HOSTILE.to_owned(),
@@ -196,7 +196,7 @@ fn a_run_without_operations_or_verdicts_has_a_page() {
     let mut report = report();
     report.outcome = Outcome::Unknown;
     let message = "the run did not come to its end".to_owned();
-    report.problems = vec![Problem { kind: ProblemKind::DidNotEnd, message }];
+    report.problems = vec![Problem::new(ProblemKind::DidNotEnd, message)];
     let html = render_page(&Page { slots: None, ..page(&report, &[]) });
     let text = text_of(&html);
     assert!(text.contains("the run did not come to its end") && text.contains("No operation was recorded."), "{text}");

@@ -104,10 +104,7 @@ fn example() -> RunReport {
         pending: Vec::new(),
         rules: Vec::new(),
         overloaded: false,
-        problems: vec![Problem {
-            kind: ProblemKind::NodeDied,
-            message: "n3 exited unexpectedly:\nline 1\nline 2\n".to_owned(),
-        }],
+        problems: vec![Problem::new(ProblemKind::NodeDied, "n3 exited unexpectedly:\nline 1\nline 2\n")],
     }
 }
 

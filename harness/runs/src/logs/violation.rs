@@ -154,7 +154,7 @@ pub(crate) fn unjudged_exits(run: &RunDirectory) -> Vec<Problem> {
     let exit_in = |log: &LogFile| {
         let mut events = log.stamps().map_while(Result::ok).filter_map(|stamp| stamp.process);
         let exit = events.find(|event| matches!(event, ProcessEvent::ExitedUnexpectedly(_)))?;
-        Some(Problem { kind: ProblemKind::DidNotEnd, message: format!("{} {exit}", log.name) })
+        Some(Problem::new(ProblemKind::DidNotEnd, format!("{} {exit}", log.name)))
     };
     LogFile::all(run, false).unwrap_or_default().iter().filter_map(exit_in).collect()
 }

@@ -163,7 +163,7 @@ fn unfinished_report(run: &RunDirectory, plan: Option<&Plan>) -> Result<RunRepor
     let observed: Observed = load_json(&run.phases())?.unwrap_or_default();
     let faults = unfinished_faults(run)?;
     let message = "the run did not finish: it has no verdict.json".to_owned();
-    let mut problems = vec![Problem { kind: ProblemKind::DidNotEnd, message }];
+    let mut problems = vec![Problem::new(ProblemKind::DidNotEnd, message)];
     problems.extend(unjudged_exits(run));
     let phases: Vec<Phase> = observed.phases;
     if let Some(plan) = plan {

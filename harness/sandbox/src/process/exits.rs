@@ -27,6 +27,8 @@ pub(super) struct Circumstances {
     pub(super) failed_launches: Vec<(NodeDied, String)>,
     /// The most recent exit, if it was a crash.
     pub(super) crash: Option<(NodeDied, Exit)>,
+    /// The time of the most recent exit, or of the first exit of a crash loop that has been reported.
+    pub(super) exited_at: Option<Instant>,
     /// The unexpected exits, by process ID.
     pub(super) unexpected: BTreeMap<u32, Exit>,
     /// The timeout after which a fault killed the node during a graceful shutdown, and the time of the first kill.

@@ -71,6 +71,7 @@ impl Shared {
             let exit = Exit::of_process(node, &died.status, &output, &last_output, died.to_string());
             (died, exit)
         });
+        slot.circumstances.exited_at = Some(ended);
         slot.circumstances.crash = has_crashed(&status).then(|| (*classified).clone());
 
         slot.collect_sidecar_failures(node);

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use hearsay_core::NodeId;
 use hearsay_engine::facts::{CrashLog, Exit, Facts, Incident};
-use hearsay_engine::report::ProblemKind;
+use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::{Fact, RunOutcome};
 
 use super::{NodeDied, Nodes};
@@ -34,9 +34,10 @@ pub(crate) fn exits(nodes: &Nodes, deaths: &[NodeDied], stopped: &[NodeId]) -> V
 
 /// Adds what went wrong on the nodes' machines to `facts`, and reports all facts as problems.
 pub(crate) fn record_problems(nodes: &Nodes, load_began: Option<Instant>, facts: &mut Facts, outcome: &mut RunOutcome) {
+    let in_run = |time: Instant| load_began.map(|began| nanoseconds(time.saturating_duration_since(began)));
     let dated = |fact: Fact, time: Instant| {
         let mut incident = Incident::from(fact);
-        incident.time = load_began.map(|began| nanoseconds(time.saturating_duration_since(began)));
+        incident.time = in_run(time);
         incident
     };
     for node in nodes.all() {
@@ -57,7 +58,8 @@ pub(crate) fn record_problems(nodes: &Nodes, load_began: Option<Instant>, facts:
         .incidents
         .extend(nodes.first_exposed_write().map(|(time, node)| dated(Fact::RefusedWriteExposed(node), time)));
     for exit in &facts.exits {
-        outcome.problem(ProblemKind::NodeDied, &exit.message);
+        let time = exit.node.and_then(|node| in_run(nodes.circumstances(node).exited_at?));
+        outcome.problems.push(Problem { time, ..Problem::new(ProblemKind::NodeDied, &exit.message) });
     }
     outcome.problems.extend(facts.incidents.iter().map(|incident| incident.problem.clone()));
     outcome.notes.extend(nodes.restart_notes());

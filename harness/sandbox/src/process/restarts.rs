@@ -67,6 +67,8 @@ pub(super) struct Supervisor {
     restarts: u64,
     statuses: BTreeMap<String, u64>,
     last_exit: Option<(NodeDied, Exit)>,
+    /// The time of the first exit since the node last had a stable process.
+    failing_since: Option<Instant>,
     /// The first exit whose cause is in doubt.
     doubt: Option<String>,
     /// The reason why the policy did not cover the last exit.
@@ -108,6 +110,9 @@ impl Supervisor {
             }
         }
 
+        if self.is_stable() || self.failing_since.is_none() {
+            self.failing_since = Some(Instant::now());
+        }
         let lifetime = self.started.elapsed();
         self.delay = if lifetime < STABLE_AFTER_MAX { (2 * self.delay).clamp(DELAY_MIN, DELAY_MAX) } else { DELAY_MIN };
         self.stable_after = (STABLE_AFTER_MIN + 2 * lifetime).min(STABLE_AFTER_MAX);
@@ -197,6 +202,7 @@ impl Nodes {
                 restarts: 0,
                 statuses: BTreeMap::new(),
                 last_exit: None,
+                failing_since: None,
                 doubt: None,
                 refusal: None,
             });
@@ -258,6 +264,8 @@ impl Nodes {
         let last_exit = self.with_supervisor(node, |it| it.last_exit.clone());
         if let Some((died, mut exit)) = last_exit.flatten() {
             exit.message = format!("{node} kept exiting after all faults were healed. {}", exit.message);
+            let failing_since = self.with_supervisor(node, |it| it.failing_since).flatten();
+            self.shared.lock().entry(node).and_modify(|slot| slot.circumstances.exited_at = failing_since);
             self.shared.report_exit((died, exit), None);
         }
     }

@@ -77,8 +77,7 @@ pub(crate) struct RunArgs {
     /// The kind of disk that holds the nodes' data
     #[arg(long, value_enum, default_value_t, help_heading = REAL)]
     pub(crate) disks: DiskKind,
-    /// Report `unknown` if this machine cannot inject a kind of fault that the campaign lists. The
-    /// simulator always meets this requirement
+    /// Report `unknown` even if a kind of fault that this machine cannot inject is listed under `faults.optional`
     #[arg(long, help_heading = REAL)]
     pub(crate) require_faults: bool,
     /// The directory in which runs are stored

@@ -62,7 +62,7 @@ pub(crate) struct ExploreArgs {
     /// The firewall that creates network partitions
     #[arg(long, value_enum, default_value_t)]
     firewall: FirewallKind,
-    /// Report `unknown` if this machine cannot inject a kind of fault that the search uses
+    /// Report `unknown` even if this machine lacks only optional faults, or the sites on disks
     #[arg(long)]
     require_faults: bool,
     /// The directory in which runs are stored

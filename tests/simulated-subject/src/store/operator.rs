@@ -15,16 +15,14 @@ impl Store {
         if !self.is_serving(node) {
             return Err(Failure::Unavailable);
         }
-        if command == "flush" {
-            return Ok(());
-        }
 
-        // The command repairs the peers that it reaches. It may omit others only if the store outlives a node.
+        // A repair covers the peers that it reaches. A command may omit others only if the store outlives a node.
         let mut replicas = Vec::from_iter(self.ids());
         replicas.retain(|peer| self.is_serving(*peer) && (*peer == node || self.call(node, *peer)));
         let has_all = replicas.len() == self.nodes.len();
         let writes = Vec::from_iter(replicas.iter().flat_map(|peer| self.node(*peer).disk.cells.values()).cloned());
-        for write in Vec::from_iter(writes.iter().filter(|write| self.is_replica(node, write.cell.key))) {
+        let is_repaired = |write: &&Write| command == "repair" && self.is_replica(node, write.cell.key);
+        for write in Vec::from_iter(writes.iter().filter(is_repaired)) {
             for replica in &replicas {
                 self.copy(*replica, write);
             }

@@ -204,10 +204,10 @@ fn imported_services_share_files_and_keep_them_through_a_power_cut() {
     project.0.file("subject.yaml", &read("subject.yaml").replace("tools:latest", "oci:layout:tools"));
 
     let run = project.run("power-cut: {nodes: all, for: 100ms, weight: 0}");
-    run.expect_code(0).expect_output("disk faults do not affect the shared volume `files`");
+    run.expect_code(2).expect_output("disk faults do not affect the shared volume `files`");
     let check = "role: reader, check: ['{in_image}', sh, -c, 'grep written /files/$NAME']";
     project.0.file("campaign.yaml", &read("campaign.yaml").replace("check: ['true']", check));
-    output(&mut project.hearsay(&["run", "campaign.yaml"])).expect_code(0);
+    output(&mut project.hearsay(&["run", "campaign.yaml", "--set", "faults.optional=power-cut"])).expect_code(0);
     project.check_unprivileged().expect_code(0);
     assert_eq!(read("source/file"), "host\n");
 }

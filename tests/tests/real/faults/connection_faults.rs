@@ -106,7 +106,7 @@ fn a_fault_is_repeated_for_a_service_that_starts_to_call_late() {
 }
 
 #[test]
-fn a_drop_may_find_nothing_if_the_callers_connect_for_each_request() {
+fn an_optional_drop_may_find_nothing_if_the_callers_connect_for_each_request() {
     require!(python, tun);
 
     let place = workspace(
@@ -114,8 +114,8 @@ fn a_drop_may_find_nothing_if_the_callers_connect_for_each_request() {
         "connection-reset: {for: 1s, replies: 75%, weight: 0}, connection-drop: {for: 200ms, weight: 0}",
     );
     // At this rate, a connection is rarely open.
-    let output = place.run(&["run", "campaign.yaml", "--seed", "1", "--set", "mode=idempotent", "--set", "rate=20"]);
-    assert!(!output.expect_code(0).details.contains("affected no connection"), "{}", output.stdout);
+    let settings = ["--set", "mode=idempotent", "--set", "rate=20", "--set", "faults.optional=connection-drop"];
+    place.run(&[&["run", "campaign.yaml", "--seed", "1"], &settings[..]].concat()).expect_code(0);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 use hearsay_tests::{ProcessOutput, TestDirectory, small_campaign};
 
 const POWER_CUT: &str = "  between: 500ms\n  kinds:\n    - power-cut: {nodes: one, for: 500ms}";
+const OPTIONAL: &str = "faults.optional=[power-cut]";
 const PASSED: &str = "verdict: as expected (exit code 0); could not inject: power-cut";
 const UNKNOWN: &str = "verdict: unknown (exit code 2); could not inject: power-cut";
 
@@ -20,9 +21,9 @@ fn expect_junit(place: &TestDirectory, element: &str) {
 }
 
 #[test]
-fn a_passing_run_names_the_fault_in_every_report() {
+fn a_passing_run_names_the_optional_fault_in_every_report() {
     let place = TestDirectory::new();
-    run(&place, POWER_CUT, &["--results", "results"]).expect_code(0).expect_output(PASSED);
+    run(&place, POWER_CUT, &["--set", OPTIONAL, "--results", "results"]).expect_code(0).expect_output(PASSED);
     expect_junit(&place, "skipped");
 
     place.run(&["check", "latest"]).expect_code(0).expect_output(PASSED);
@@ -31,15 +32,23 @@ fn a_passing_run_names_the_fault_in_every_report() {
 }
 
 #[test]
+fn a_fault_is_required_by_default() {
+    let place = TestDirectory::new();
+    run(&place, POWER_CUT, &[]).expect_code(2).expect_output(UNKNOWN).expect_output("faults.optional");
+    expect_junit(&place, "error");
+    place.run(&["check", "latest"]).expect_code(2).expect_output(UNKNOWN);
+}
+
+#[test]
 fn a_required_fault_makes_a_batch_and_its_stored_runs_unknown() {
     let place = TestDirectory::new();
-    run(&place, POWER_CUT, &["--require-faults", "--seeds", "1"])
+    run(&place, POWER_CUT, &["--set", OPTIONAL, "--require-faults", "--seeds", "1"])
         .expect_code(2)
         .expect_output(UNKNOWN)
-        .expect_output("--require-faults --seed 7");
+        .expect_output("--require-faults");
     expect_junit(&place, "error");
 
-    place.run(&["check", "latest"]).expect_code(2).expect_output(UNKNOWN).expect_output("it used --require-faults");
+    place.run(&["check", "latest"]).expect_code(2).expect_output(UNKNOWN).expect_output("omit --require-faults");
 }
 
 #[test]

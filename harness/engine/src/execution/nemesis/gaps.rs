@@ -19,24 +19,18 @@ pub(super) struct Gaps<'a> {
     idle_faults: Vec<usize>,
     /// For each healed partition, whether it dropped only probes.
     partitions_probed: Vec<bool>,
-    /// For each name of a fault that affects only some traffic, whether it has met any.
-    met_traffic: BTreeMap<String, bool>,
-    /// The kinds of the faults on connections that saw replies but affected none.
-    kinds_with_replies: Vec<&'static str>,
+    /// For each name of a fault that affects only some traffic, its first fault and whether any has met such traffic.
+    met_traffic: BTreeMap<String, (usize, bool)>,
     /// The faults on connections that saw no reply.
     pub(super) without_replies: BTreeSet<usize>,
-    /// The maintenance commands that failed, and whether another fault was active at that time.
-    pub(super) failed_maintenance: Vec<(usize, bool)>,
+    /// The maintenance commands that failed.
+    pub(super) failed_maintenance: BTreeSet<usize>,
 }
 
 /// Returns whether two faults are of one kind, and affect the same links.
 pub(super) fn are_alike(one: &Fault, other: &Fault) -> bool {
-    one.kind() == other.kind() && have_same_links(one, other)
-}
-
-fn have_same_links(one: &Fault, other: &Fault) -> bool {
     let links = |fault: &Fault| BTreeSet::from_iter(fault.pairs().into_iter().flat_map(|links| links.pairs).copied());
-    links(one) == links(other)
+    one.kind() == other.kind() && links(one) == links(other)
 }
 
 impl Nemesis<'_> {
@@ -69,23 +63,22 @@ impl Nemesis<'_> {
     }
 
     /// Maintenance may fail during a fault, and in the time that the nodes need to notice its end. A command that has
-    /// failed without a fault must succeed at another time, or it may be wrong.
-    pub(super) fn excuse_maintenance(&mut self, outcome: &mut RunOutcome) {
-        let succeeded = self.ledger.reports.values().filter(|report| report.bit);
-        let succeeded: BTreeSet<String> = succeeded.map(|report| report.name.clone()).collect();
-        let mut untested = BTreeSet::new();
-        for (index, was_obstructed) in std::mem::take(&mut self.gaps.failed_maintenance) {
-            let runs_at_end = self.plan.purpose_of(self.fault(index)) == Purpose::Repair && examines_end(self.plan);
-            let Some(report) = self.ledger.reports.get_mut(&index) else { continue };
-            let has_succeeded = runs_at_end || succeeded.contains(&report.name);
-            if was_obstructed || has_succeeded {
+    /// failed must succeed at another time, or it may be wrong.
+    pub(super) fn excuse_maintenance(&mut self) {
+        for index in std::mem::take(&mut self.gaps.failed_maintenance) {
+            let is_tested = self.is_maintenance_tested(index);
+            if let Some(report) = self.ledger.reports.get_mut(&index).filter(|report| is_tested && !report.bit) {
                 report.left_out = true;
                 report.bit_evidence.insert_str(0, "failed, which maintenance may do: ");
-                untested.extend((!has_succeeded).then(|| report.name.clone()));
             }
         }
-        let note = |name| format!("weaker evidence: `{name}` ran only during other faults, and never succeeded");
-        outcome.notes.extend(untested.into_iter().map(note));
+    }
+
+    /// Returns whether the command of a maintenance fault has succeeded, or must succeed after the workload.
+    pub(super) fn is_maintenance_tested(&self, index: usize) -> bool {
+        let name = self.fault(index).title();
+        let runs_at_end = self.plan.purpose_of(self.fault(index)) == Purpose::Repair && examines_end(self.plan);
+        runs_at_end || self.ledger.reports.values().any(|report| report.bit && report.name == name)
     }
 
     /// Reports the faults that were meant for the leader and affected a random node instead.
@@ -115,14 +108,13 @@ impl Nemesis<'_> {
             .partitions_probed
             .extend(matches!(fault, Fault::Partition { .. }).then(|| healed.get("probes").is_some()));
         if let Some(met_traffic) = met_traffic {
-            *self.gaps.met_traffic.entry(report.name.clone()).or_default() |= met_traffic;
+            self.gaps.met_traffic.entry(report.name.clone()).or_insert((index, false)).1 |= met_traffic;
         }
         // If the servers use only another protocol, a fault on TCP must not pass for a test of them.
         if spared_connections && healed.get("non_tcp_packets").is_none() {
             report.left_out = true;
             let is_drop = healed.get("connections_dropped").is_some();
             if healed.get("replies") > Some(0) {
-                self.gaps.kinds_with_replies.push(fault.kind());
                 // Connections that are too short for a drop will remain so.
                 self.gaps.without_replies.retain(|other| *other != index || !is_drop);
             } else {
@@ -144,45 +136,47 @@ impl Nemesis<'_> {
             outcome.notes.push(note.to_owned());
         }
 
-        let note = |name| format!("weaker evidence: `{name}` affected only probes, because no node sent such traffic");
-        outcome.notes.extend(self.gaps.met_traffic.iter().filter(|it| !it.1).map(|(name, _)| note(name)));
-    }
-
-    /// Reports the links on which no fault of some kind affected a connection.
-    fn report_spared_connections(&self, outcome: &mut RunOutcome) {
-        let all = self.ledger.reports.iter().map(|(index, report)| (self.fault(*index), report));
-        let disruptions = all.clone().filter(|(fault, report)| report.to.is_some() && fault.disrupts_connections());
-        let effective = Vec::from_iter(disruptions.clone().filter(|(_, report)| report.bit).map(|(fault, _)| fault));
-        let mut idle: Vec<(&Fault, &FaultReport)> = Vec::new();
-        for (fault, report) in disruptions.filter(|(_, report)| report.left_out) {
-            let is_known =
-                effective.iter().chain(idle.iter().map(|(other, _)| other)).any(|other| are_alike(fault, other));
-            idle.extend((!is_known).then_some((fault, report)));
-        }
-
-        // Callers that connect for each request leave nothing to drop. Another fault shows that they use the links.
-        let is_drop = |fault: &Fault| matches!(fault, Fault::ConnectionDrop { .. });
-        let is_short_lived =
-            |fault: &Fault| is_drop(fault) && effective.iter().any(|other| have_same_links(fault, other));
-        let short_lived =
-            Vec::from_iter(idle.extract_if(.., |(fault, _)| is_short_lived(fault)).map(|(_, it)| it.nodes.as_str()));
-        if !short_lived.is_empty() {
-            outcome.notes.push(format!("`connection-drop` found no open connection on {}", short_lived.join("; ")));
-        }
-        for (fault, FaultReport { name, nodes, .. }) in idle {
-            let help = if is_drop(fault) { "" } else { ", or raise `replies` or the load" };
-            let message = format!("`{name}` affected no connection on {nodes}; check `target` and `from`{help}");
-            let saw_replies = self.gaps.kinds_with_replies.contains(&fault.kind()) && all.clone().any(|(_, it)| it.bit);
-            let is_tested = effective.iter().any(|it| it.kind() == fault.kind());
-            match (is_drop(fault) && !short_lived.is_empty()) || saw_replies || is_tested {
-                true => outcome.notes.push(format!("weaker evidence: {message}")),
-                false => outcome.problem(ProblemKind::FaultDidNotBite, message),
+        // A system that looks up no names and sends no large packets has withstood those faults.
+        for (name, (index, _)) in self.gaps.met_traffic.iter().filter(|(_, (_, has_met))| !has_met) {
+            let message = format!("`{name}` affected only probes, because no node sent such traffic");
+            match self.fault(*index) {
+                Fault::FilteredPartition { .. } => {
+                    self.report_untested(outcome, *index, format!("{message}; check `protocol` and `ports`"));
+                }
+                _ => outcome.notes.push(format!("weaker evidence: {message}")),
             }
         }
     }
 
-    /// Reports the skipped faults that leave a part of the campaign untested: every upgrade, and an
-    /// unreached fault if no other fault of its kind took effect.
+    /// Reports the links on which no fault of some kind affected a connection.
+    fn report_spared_connections(&self, outcome: &mut RunOutcome) {
+        let healed = self.ledger.reports.iter().filter(|(_, report)| report.to.is_some());
+        let disruptions = healed.filter(|(index, _)| self.fault(**index).disrupts_connections());
+        let effective = disruptions.clone().filter(|(_, report)| report.bit);
+        let mut known = Vec::from_iter(effective.map(|(index, _)| self.fault(*index)));
+        let tested = BTreeSet::from_iter(known.iter().map(|fault| fault.kind()));
+
+        for (&index, FaultReport { name, nodes, .. }) in disruptions.filter(|(_, report)| report.left_out) {
+            let fault = self.fault(index);
+            if known.iter().any(|other| are_alike(fault, other)) {
+                continue;
+            }
+            known.push(fault);
+            let help = match fault {
+                Fault::ConnectionDrop { .. } => "callers that connect for each request leave nothing to drop",
+                _ => "otherwise raise `replies` or the load",
+            };
+            let message = format!("`{name}` affected no connection on {nodes}; check `target` and `from`; {help}");
+            if tested.contains(fault.kind()) {
+                outcome.notes.push(format!("weaker evidence: {message}"));
+            } else {
+                self.report_untested(outcome, index, message);
+            }
+        }
+    }
+
+    /// Reports the faults that were never injected and leave a part of the campaign untested: every upgrade, and any
+    /// other fault if none of its kind took effect.
     fn report_untested_faults(&self, outcome: &mut RunOutcome) {
         let Nemesis { ledger, triggers, .. } = self;
         let kind = |index: usize| match self.fault(index) {
@@ -192,14 +186,15 @@ impl Nemesis<'_> {
         let effective = ledger.reports.iter().filter(|(_, report)| report.bit);
         let mut covered: BTreeSet<String> = effective.map(|(index, _)| kind(*index)).collect();
 
-        for (&index, report) in ledger.reports.iter().filter(|(index, it)| it.left_out && !triggers.has(**index)) {
-            let obstacle = ledger.obstacles.get(&index);
-            let is_upgrade = matches!(self.fault(index), Fault::Upgrade { .. });
-            if is_upgrade || (obstacle.is_some() && covered.insert(kind(index))) {
-                let help = obstacle.map(|obstacle| format!("; {}", obstacle.help())).unwrap_or_default();
+        for (&index, report) in ledger.reports.iter().filter(|(_, report)| report.left_out && report.from.is_none()) {
+            if triggers.has(index) || ledger.unavailable.contains(&index) {
+                continue;
+            }
+            if matches!(self.fault(index), Fault::Upgrade { .. }) || covered.insert(kind(index)) {
+                let help = ledger.obstacles.get(&index).map(|it| format!("; {}", it.help())).unwrap_or_default();
                 let FaultReport { id, name, bit_evidence, .. } = report;
                 let message = format!("{id} ({name}) was not tested, because it was {bit_evidence}{help}");
-                outcome.problem(ProblemKind::FaultDidNotBite, message);
+                self.report_untested(outcome, index, message);
             }
         }
     }

@@ -105,7 +105,10 @@ impl Nemesis<'_> {
         }
 
         if evidence.bit == Some(false) && self.plan.purpose_of(fault) != Purpose::Fault && !self.plan.is_scenario() {
-            self.gaps.failed_maintenance.push((index, !self.ledger.injected.is_empty()));
+            self.gaps.failed_maintenance.insert(index);
+        }
+        if evidence.bit == Some(false) {
+            self.note_failure(index);
         }
         self.probe.record_injection(fault, &evidence);
         if let Some(preloader) = interrupted {
@@ -203,6 +206,8 @@ impl Nemesis<'_> {
                 }
                 Verification { index, proof, late: Some(late).filter(|late| late.bit == Some(true)) }
             }));
+        } else {
+            self.note_failure(index);
         }
 
         self.ledger.reports.insert(index, report);
@@ -233,7 +238,10 @@ impl Nemesis<'_> {
                 let state = if self.plan.abilities().reports_status { "recovered" } else { "the nodes answered" };
                 ("proven", format!("{state} {:.1} s later", took.as_secs_f64()))
             }
-            Err(missing) => ("not-proven", format!("recovery not verified {missing}; {LIMIT_HELP}")),
+            Err(missing) => {
+                self.note_failure(index);
+                ("not-proven", format!("recovery not verified {missing}; {LIMIT_HELP}"))
+            }
         };
         report.heal_evidence = format!("{}; {text}", report.heal_evidence);
         if let Some(late) = &late {

@@ -1,13 +1,13 @@
 //! The state of each fault of a run, and the log of its steps. The maps are keyed by the index of the fault.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
 use hearsay_faults::{Evidence, Fault, HarnessResult};
 
 use super::{LIMIT_HELP, Nemesis};
 use crate::execution::operator::RepairError;
-use crate::record::{FaultLine, FaultReport};
+use crate::record::{FaultLine, FaultReport, Problem, ProblemKind, RunOutcome};
 use crate::schedule::targets_in_zones;
 
 /// The reason why the schedule could not reach a fault.
@@ -50,6 +50,10 @@ pub(super) struct Ledger {
     pub(super) reports: BTreeMap<usize, FaultReport>,
     /// The faults that the schedule could not reach.
     pub(super) obstacles: BTreeMap<usize, Obstacle>,
+    /// The faults that the machine could not inject. The report lists their kinds.
+    pub(super) unavailable: BTreeSet<usize>,
+    /// The time at which each fault was skipped, or at which its injection or the verification of its recovery failed.
+    pub(super) failed_at: BTreeMap<usize, u64>,
 }
 
 impl Nemesis<'_> {
@@ -90,7 +94,48 @@ impl Nemesis<'_> {
         let report = FaultReport { left_out: true, bit_evidence: reason, ..self.new_report(index) };
         self.log(&report, "left-out", evidence, evidence.is_none().then_some(&report.bit_evidence))?;
         self.ledger.reports.insert(index, report);
+        self.ledger.unavailable.extend(evidence.map(|_| index));
+        self.note_failure(index);
         Ok(())
+    }
+
+    /// Records that a step of a fault has failed now, unless an earlier step has.
+    pub(super) fn note_failure(&mut self, index: usize) {
+        let now = self.now();
+        self.ledger.failed_at.entry(index).or_insert(now);
+    }
+
+    /// Returns a problem of a fault. If no step of the fault has failed, it lacked an effect at its heal, or the run
+    /// ended before its recovery.
+    pub(super) fn problem(&self, index: usize, kind: ProblemKind, message: String) -> Problem {
+        let healed = self.ledger.reports[&index].to.filter(|_| kind == ProblemKind::FaultDidNotBite);
+        let time = self.ledger.failed_at.get(&index).copied().or(healed).unwrap_or(self.now());
+        Problem::new(kind, message).at(time).of_fault(&self.plan.faults[index].id)
+    }
+
+    /// Reports that the run did not test a fault, which is only a note if the campaign has made its kind optional.
+    pub(super) fn report_untested(&self, outcome: &mut RunOutcome, index: usize, message: String) {
+        let kind = self.fault(index).kind();
+        if self.plan.optional_faults.contains(kind) {
+            outcome.notes.push(format!("the optional fault `{kind}` was not tested: {message}"));
+        } else {
+            outcome.problems.push(self.problem(index, ProblemKind::FaultDidNotBite, message));
+        }
+    }
+
+    /// Records a problem for each fault that did not take effect or whose recovery was not verified.
+    pub(super) fn report_unverified_faults(&self, outcome: &mut RunOutcome) {
+        for (&index, fault) in self.ledger.reports.iter().filter(|(_, fault)| !fault.left_out) {
+            let title = format!("{} ({})", fault.id, fault.name);
+            if !fault.bit {
+                self.report_untested(outcome, index, format!("{title} did not take effect: {}", fault.bit_evidence));
+            }
+            let is_reported = !fault.bit && !self.plan.optional_faults.contains(self.fault(index).kind());
+            if !fault.healed && !is_reported {
+                let message = format!("could not verify that {title} was healed: {}", fault.heal_evidence);
+                outcome.problems.push(self.problem(index, ProblemKind::HealNotProven, message));
+            }
+        }
     }
 
     /// Appends a line about a fault to `faults.jsonl`.

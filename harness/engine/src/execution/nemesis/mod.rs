@@ -154,15 +154,15 @@ impl<'a> Nemesis<'a> {
         self.report_unfired_triggers(outcome);
         self.report_waits(outcome);
         self.skip_idle_faults();
-        self.excuse_maintenance(outcome);
+        self.excuse_maintenance();
         for (index, report) in self.ledger.reports.iter_mut() {
             if let Some(event) = self.triggers.fired.get(index) {
                 report.bit_evidence.insert_str(0, &format!("{event}; "));
             }
         }
+        self.report_unverified_faults(outcome);
         outcome.faults = self.ledger.reports.into_values().collect();
         steps::add_fault_effects(&mut self.environment.facts().steps, self.plan, &outcome.faults);
-        outcome.note_faults();
     }
 
     /// Executes the faults until all are done or the run ends early. [`Nemesis::finish`] must follow.

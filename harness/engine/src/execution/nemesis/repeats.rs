@@ -1,4 +1,4 @@
-//! Repeats the faults on connections between services that met no traffic.
+//! Repeats the faults on connections between services that met no traffic, and the maintenance commands that failed.
 //!
 //! A service can pass its readiness check long before it calls its dependencies. The repetitions follow the last
 //! planned fault, so that a link which is never used delays no other fault.
@@ -10,7 +10,32 @@ use super::Nemesis;
 use super::gaps::are_alike;
 use crate::schedule::FaultStep;
 
+/// The gap that is assumed before a repeated command, so that it waits for the cluster like a planned one.
+const MAINTENANCE_GAP_MS: u64 = 1_000;
+
 impl Nemesis<'_> {
+    /// Repeats each maintenance command that has never succeeded, because another fault may have made it fail.
+    pub(super) async fn repeat_failed_maintenance(&mut self) -> HarnessResult<()> {
+        for index in self.gaps.failed_maintenance.clone() {
+            if self.is_maintenance_tested(index) || self.plan.is_paced() {
+                continue;
+            }
+            let is_verified = |nemesis: &Self| nemesis.verifications.is_empty();
+            if !self.wait_until(self.begin_wait(0), self.limit(), is_verified).await {
+                break;
+            }
+            self.await_recovery(index, MAINTENANCE_GAP_MS).await;
+
+            let began = self.now();
+            self.take_step(FaultStep::Inject, index).await?;
+            self.take_step(FaultStep::Heal, index).await?;
+            self.extend_to(self.waits.extension + self.now() - began);
+            let report = self.ledger.reports.get_mut(&index).expect("a repeated fault has a report");
+            report.bit_evidence += "; repeated, because it failed at the planned time";
+        }
+        Ok(())
+    }
+
     /// Repeats these faults in turn, until each has taken effect or the limit of a wait has passed.
     pub(super) async fn repeat_idle_faults(&mut self) -> HarnessResult<()> {
         if self.plan.workload.command().is_none() || self.plan.is_paced() {

@@ -48,7 +48,10 @@ impl Nemesis<'_> {
             }
             let gap_ms = steps[..position].last().map_or(0, |previous| at_ms - previous.at_ms);
             match step {
-                FaultStep::Inject if self.is_lasting(index) => self.prepare_lasting_fault().await?,
+                FaultStep::Inject if self.is_lasting(index) => {
+                    self.repeat_failed_maintenance().await?;
+                    self.prepare_lasting_fault().await?;
+                }
                 FaultStep::Inject => self.await_recovery(index, gap_ms).await,
                 FaultStep::Heal if self.is_lasting(index) => {}
                 FaultStep::Heal => {
@@ -89,6 +92,7 @@ impl Nemesis<'_> {
         }
         if self.plan.lasting_index().is_none() {
             self.repeat_idle_faults().await?;
+            self.repeat_failed_maintenance().await?;
         }
         self.await_last_recovery().await;
         Ok(ScheduleEnd::Complete)

@@ -22,7 +22,7 @@ use super::ledger::Obstacle;
 use super::waits::TICK;
 use super::{Nemesis, PlannedStep};
 use crate::execution::{Deadline, Pauses, before, unless_ended};
-use crate::record::{ProblemKind, RunOutcome};
+use crate::record::RunOutcome;
 use crate::schedule::FaultStep;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -230,7 +230,7 @@ impl Nemesis<'_> {
                     false => self.ledger.obstacles.get(index).unwrap_or(&Obstacle::Late).help(),
                 };
                 let message = format!("{} ({}) was {}; {help}", report.id, report.name, report.bit_evidence);
-                outcome.problem(ProblemKind::FaultDidNotBite, message);
+                self.report_untested(outcome, *index, message);
             }
         }
     }

@@ -56,6 +56,8 @@ pub(super) struct Waits {
     has_expired: bool,
     /// The nodes for which the schedule stopped waiting.
     silent: Vec<NodeId>,
+    /// The time at which the wait for those nodes expired.
+    silent_at: u64,
     /// The time by which waits and slow steps have delayed the schedule.
     pub(super) extension: u64,
     /// The time by which triggers have delayed the schedule. They use up the fault phase.
@@ -178,6 +180,7 @@ impl Nemesis<'_> {
         if !has_ended && !is_overlapped && self.now() - wait.began >= self.limit() {
             self.waits.has_expired = true;
             self.waits.silent = silent().collect();
+            self.waits.silent_at = self.now();
         }
     }
 
@@ -296,7 +299,7 @@ impl Nemesis<'_> {
             let nodes = list(self.waits.silent.iter());
             let seconds = self.waits.limit.as_secs();
             let message = format!("later faults began while {nodes} had not served for {seconds} s; {LIMIT_HELP}");
-            outcome.problem(ProblemKind::HealNotProven, message);
+            outcome.problem_at(self.waits.silent_at, ProblemKind::HealNotProven, message);
         }
 
         let seconds = self.waits.extension as f64 / 1e9;

@@ -170,10 +170,11 @@ impl Preloader<'_> {
     }
 }
 
-/// Returns an upper bound on the error of any clock until `time`, or `None` if the plan has no clock fault. The
+/// Returns an upper bound on the error of any clock until `time`, or `None` if no clock fault has begun. The
 /// first values were written before the time 0, while all clocks were right.
 fn clock_error(plan: &Plan, time: u64) -> Option<u64> {
-    let errors = plan.faults.iter().filter_map(|planned| {
+    let begun = plan.faults.iter().filter(|planned| planned.at_ms * NS_PER_MS <= time);
+    let errors = begun.filter_map(|planned| {
         let Fault::Clock { clocks } = &planned.fault else { return None };
         let drift = |ppb: i128| ppb.unsigned_abs() * u128::from(time) / 1_000_000_000;
         clocks.iter().map(|it| i128::from(it.offset_ns).unsigned_abs() + drift(it.drift_ppb.into())).max()

@@ -117,3 +117,10 @@ fn a_limit_replaces_the_note() {
         Unknown
     );
 }
+
+#[test]
+fn a_stall_does_not_explain_memory() {
+    let large = run("memory: 150MiB", |_| 1, |_, sample| add(&mut sample.memory_bytes, 400 * MIB));
+    let stalled = large.with(|it| it.record.records.to_mut().delays = stall(15_000, 1_000));
+    assert_eq!(stalled.verdict("limits").judgement, Violated);
+}

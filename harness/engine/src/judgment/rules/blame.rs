@@ -7,7 +7,7 @@
 
 use hearsay_checkers::{Judgement, Reason, Verdict};
 use hearsay_plan::steps::STEPS;
-use hearsay_workloads::{Expectation, LIMITS, RECOVERY, RESTARTS};
+use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 
 use super::delays::{delays_explain, undelayed_violation};
 use super::failure::Failure;
@@ -52,12 +52,15 @@ pub(super) fn withdraw_failures(run: &Run<'_>, findings: &mut Findings, cause: C
         judged.verdict = remainder.unwrap_or_else(|| withdrawn(&judged.verdict, cause, reason));
     }
 
-    let is_explained =
-        |problem: &Problem| Failure::of_problem(run, problem).is_some_and(|it| explains(run, cause, it, None));
-    for Problem { message, .. } in Vec::from_iter(findings.problems.extract_if(.., |problem| is_explained(problem))) {
-        let message = format!("possibly because {}: {message}", reason.split(':').next().unwrap_or(reason));
+    let onset = cause.loses_data().then_some(findings.trusted_until);
+    let is_explained = |problem: &Problem| {
+        let precedes_cause = problem.time.zip(onset).is_some_and(|(time, onset)| time < onset);
+        !precedes_cause && Failure::of_problem(run, problem).is_some_and(|it| explains(run, cause, it, None))
+    };
+    for problem in Vec::from_iter(findings.problems.extract_if(.., |problem| is_explained(problem))) {
+        let message = format!("possibly because {}: {}", reason.split(':').next().unwrap_or(reason), problem.message);
         let kind = if cause == Cause::SyncNotHonored { ProblemKind::SyncNotHonored } else { ProblemKind::DidNotEnd };
-        findings.add(Problem { kind, message });
+        findings.add(Problem { kind, message, ..problem });
         is_blamed = true;
     }
 
@@ -100,7 +103,10 @@ fn onset(run: &Run<'_>, incident: &Incident) -> Option<u64> {
 /// Returns a violation of the same model that had occurred before `end`.
 fn violation_before(run: &Run<'_>, verdict: &Verdict, end: u64) -> Option<Verdict> {
     let wrong_step = run.facts.steps.iter().find(|it| it.status == StepStatus::Violated && verdict.checker == STEPS);
-    if let Some(time) = first_match_time(verdict).or(overdue_at(verdict)).or(wrong_step.and_then(|step| step.to)) {
+    let exit = run.first_exit().filter(|_| verdict.checker == RESTARTS);
+    if let Some(time) =
+        first_match_time(verdict).or(overdue_at(verdict)).or(wrong_step.and_then(|step| step.to)).or(exit)
+    {
         return (time < end).then(|| verdict.clone());
     }
 
@@ -133,31 +139,6 @@ pub(super) fn failed_start(run: &Run<'_>, findings: &mut Findings) {
     let is_setup = !has_begun && run.plan.is_some_and(|plan| plan.workload.name() != "maelstrom");
     for exit in Vec::from_iter(findings.problems.extract_if(.., |it| is_setup && it.kind == ProblemKind::NodeDied)) {
         let message = format!("the cluster did not start, so nothing was tested: {}", exit.message);
-        findings.add(Problem { kind: ProblemKind::Cluster, message });
+        findings.add(Problem::new(ProblemKind::Cluster, message));
     }
-}
-
-/// Lets the verdict `restarts` stand for the exits. A dead node can neither be faulted nor recover, so those problems
-/// are only consequences.
-pub(super) fn judged_exit(_: &Run<'_>, findings: &mut Findings) {
-    use ProblemKind::{FaultDidNotBite, HealNotProven, NodeDied};
-    let restarts = findings.verdicts.iter().find(|it| it.verdict.checker == RESTARTS);
-    let is_judged = restarts.is_some_and(|it| it.verdict.judgement == Judgement::Violated);
-    findings.problems.retain(|it| !is_judged || !matches!(it.kind, NodeDied | FaultDidNotBite | HealNotProven));
-}
-
-/// Lets an expected violation of `recovery` stand for the recoveries that were not verified.
-pub(super) fn judged_recovery(_: &Run<'_>, findings: &mut Findings) {
-    let recovery = findings.verdicts.iter().find(|it| it.verdict.checker == RECOVERY);
-    let is_judged = recovery
-        .is_some_and(|it| it.expectation == Expectation::Violated && it.verdict.judgement == Judgement::Violated);
-    findings.problems.retain(|it| !is_judged || it.kind != ProblemKind::HealNotProven);
-}
-
-/// Turns the refused operations into notes. A counterexample is valid however many other operations failed.
-pub(super) fn refusals_beside_violation(_: &Run<'_>, findings: &mut Findings) {
-    let has_violation = findings.has_violation();
-    let refusals =
-        findings.problems.extract_if(.., |it| has_violation && it.kind == ProblemKind::OperationNeverSucceeded);
-    findings.notes.extend(refusals.map(|problem| problem.message));
 }

@@ -69,7 +69,7 @@ fn with_incident(fact: &Fact) -> Records {
 
 fn exit(status: &str) -> Problem {
     let message = format!("n1 exited unexpectedly ({status}); from its log:\nheartbeat timeout (signal: 11)");
-    Problem { kind: ProblemKind::NodeDied, message }
+    Problem::new(ProblemKind::NodeDied, message)
 }
 
 /// Returns the outcome of an old run. A new run must have the same outcome, whatever its messages say.
@@ -182,7 +182,7 @@ fn a_go_panic_is_a_crash_but_its_exit_code_alone_is_not() {
     let panic = "panic: close of closed channel\ngoroutine 1 [running]:";
     for (code, log, expected) in [(2, panic, Violation), (1, panic, Unknown), (2, "fatal error: no quorum", Unknown)] {
         let message = format!("n1 exited unexpectedly (exit status: {code}); from its log:\n{log}");
-        let problem = Problem { kind: ProblemKind::NodeDied, message };
+        let problem = Problem::new(ProblemKind::NodeDied, message);
         assert_eq!(outcome("etcd", &stall(17_500, 2_000), None, vec![problem]), expected, "{code}: {log}");
     }
 }
@@ -210,7 +210,7 @@ fn an_unwritable_history_explains_a_missing_violation_but_not_a_forbidden_line()
     not_found.verdict.judgement = Judgement::Holds;
 
     for (verdict, expected) in [(not_found, HarnessFailed), (violated("forbidden-logs", "logged-error"), Violation)] {
-        let problem = Problem { kind: ProblemKind::Harness, message: "cannot write the history".to_owned() };
+        let problem = Problem::new(ProblemKind::Harness, "cannot write the history".to_owned());
         assert_eq!(outcome("etcd", &Delays::default(), Some(verdict), vec![problem]), expected);
     }
 }

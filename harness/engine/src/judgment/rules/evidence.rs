@@ -7,16 +7,16 @@ use hearsay_checkers::{
     judge, judge_with_semantics, opportunities,
 };
 use hearsay_plan::PRELOAD;
-use hearsay_plan::steps::STEPS;
+use hearsay_plan::steps::{STEPS, Step};
 use hearsay_plan::subject::WriteOrder;
-use hearsay_workloads::{Expectation, Setting};
+use hearsay_workloads::{Expectation, RECOVERY, Setting};
 
 use super::cleared;
 use crate::exit::Outcome;
 use crate::judgment::models::repairs::{MERGED_WITNESSES, has_partitioned_add, witnesses};
 use crate::judgment::models::steps::{due_steps, has_had_effect};
 use crate::judgment::models::{is_vacuous, lacks_opportunity, properties, uses_write_order};
-use crate::judgment::{Findings, Run, add_note, has_fallen_back};
+use crate::judgment::{Run, add_note, has_fallen_back};
 use crate::report::JudgedVerdict;
 use crate::schedule::spread;
 
@@ -87,6 +87,24 @@ pub(super) fn single_version(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict
     reads.into_iter().any(matters).then(|| cleared(verdict).because(Judgement::Holds, sentence))
 }
 
+/// Only reports a default model that the run had no opportunity to violate, if the run has tested something else.
+pub(super) fn untested_default(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
+    let Some(plan) = run.plan else { return };
+    let has_checks = plan.steps.iter().any(Step::is_check);
+    let is_test = |model: &str| if model == STEPS { has_checks } else { model != RECOVERY };
+    let mut decided = verdicts.iter().filter(|it| it.verdict.judgement != Judgement::Unknown);
+    if !decided.any(|it| it.expectation != Expectation::Any && is_test(&it.verdict.checker)) {
+        return;
+    }
+
+    for judged in verdicts.iter_mut().filter(|it| plan.secondary_models.contains(&it.verdict.checker)) {
+        if matches!(judged.verdict.reason(), Some(Reason::NothingToJudge | Reason::TooLittle)) {
+            judged.expectation = Expectation::Any;
+            judged.outcome = Outcome::AsExpected;
+        }
+    }
+}
+
 /// A scenario that has not taken place is never a pass, and it does not show that an expected violation is gone.
 pub(super) fn missed_step(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
     let steps = due_steps(run);
@@ -108,13 +126,6 @@ pub(super) fn missed_step(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
 pub(super) fn unsettled_change(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let facts = run.facts.preload.as_ref().filter(|facts| verdict.checker == PRELOAD && facts.check.is_some())?;
     (facts.optional_overwrites + facts.optional_deletes > 0).then(|| verdict.clone())
-}
-
-pub(super) fn unavailable_faults(run: &Run<'_>, _: &Findings) -> Vec<String> {
-    if !run.plan.is_some_and(|plan| plan.pass_criteria().every_fault) {
-        return Vec::new();
-    }
-    run.record.unavailable.kinds.iter().map(|fault| fault.explanation.clone()).collect()
 }
 
 /// Returns whether a model depends on the sessions of a run or on its order of writes.

@@ -75,6 +75,21 @@ impl Fixture {
         self.with(|it| it.record.outcome.problem(kind, "a problem"))
     }
 
+    pub(crate) fn with_problem_at(self, kind: ProblemKind, time_ms: u64) -> Fixture {
+        self.with(|it| it.record.outcome.problem_at(time_ms * NS_PER_MS, kind, "a problem"))
+    }
+
+    /// Gives `recovery` a violation whose damage was first seen at a time in milliseconds.
+    pub(crate) fn with_damage(self, time_ms: u64) -> Fixture {
+        self.given("recovery", "not-ready").with(|it| it.record.given[0].count("damaged_at_ms", time_ms))
+    }
+
+    /// Keeps only the expectations of the models that `expect` names, and those of the steps.
+    pub(crate) fn only_named(self, expect: &str) -> Fixture {
+        let is_named = |model: &str| expect.split(", ").any(|entry| entry.split(':').next() == Some(model));
+        self.with_plan(|plan| plan.expect.retain(|model, _| is_named(model) || model == "steps"))
+    }
+
     /// Adds an incident at a time in milliseconds.
     pub(crate) fn with_incident(self, fact: Fact, time_ms: u64) -> Fixture {
         let incident = Incident { time: Some(time_ms * NS_PER_MS), ..fact.into() };

@@ -3,6 +3,7 @@
 mod blame;
 mod delays;
 pub(crate) mod evidence;
+mod exemptions;
 mod failure;
 pub(crate) mod final_reads;
 mod late_nodes;
@@ -10,6 +11,7 @@ mod lost_replicas;
 mod parts;
 mod programs;
 mod replies;
+mod step_keys;
 mod table;
 pub(crate) mod unexercised;
 
@@ -40,14 +42,16 @@ pub(crate) enum Action {
     Revise(fn(&Run<'_>, &Verdict) -> Option<Verdict>),
     /// Changes verdicts that depend on each other.
     ReviseAll(fn(&Run<'_>, &mut [JudgedVerdict])),
-    /// Returns the reasons why the entire run cannot pass. Each becomes a problem of this kind.
-    Refuse(ProblemKind, fn(&Run<'_>, &Findings) -> Vec<String>),
+    /// Returns the problems that keep the entire run from passing.
+    Refuse(fn(&Run<'_>, &Findings) -> Vec<Problem>),
     /// Withdraws the failures that this cause explains.
     Blame(Cause),
     /// Changes the problems.
     Change(fn(&Run<'_>, &mut Findings)),
     /// Applies if execution has recorded a problem of this kind.
     Recorded(ProblemKind),
+    /// Applies if the machine could not inject a kind of fault that the run needs.
+    Unavailable,
 }
 
 impl Rule {
@@ -78,12 +82,13 @@ pub(crate) fn apply(run: &Run<'_>, findings: &mut Findings, selects: fn(&Rule) -
                 }
             }
             Action::ReviseAll(revise) => revise(run, &mut findings.verdicts),
-            Action::Refuse(kind, reasons) if run.is_entire => {
-                for message in reasons(run, findings) {
-                    findings.add(Problem { kind, message });
+            Action::Refuse(problems) if run.is_entire => {
+                for problem in problems(run, findings) {
+                    findings.add(problem);
                 }
             }
             Action::Refuse(..) => {}
+            Action::Unavailable => models.extend(run.record.unavailable.failure().map(|_| None)),
             Action::Blame(cause) => blame::withdraw_failures(run, findings, cause),
             Action::Change(change) => change(run, findings),
             Action::Recorded(kind) => {
@@ -119,6 +124,8 @@ pub(crate) fn apply(run: &Run<'_>, findings: &mut Findings, selects: fn(&Rule) -
 
 #[cfg(test)]
 mod blame_tests;
+#[cfg(test)]
+mod exemption_tests;
 #[cfg(test)]
 pub(crate) mod fixture;
 #[cfg(test)]

@@ -55,13 +55,13 @@ pub(super) fn record_without(run: &Run<'_>, end: u64, omitted: &BTreeSet<OpIndex
 }
 
 /// Returns the verdict on the limits if a counter had exceeded its maximum before the first delay or incident, or if a
-/// measure did before `end` and by more than the delays explain.
+/// measure did before `end` and by more than the delays explain. No delay explains memory.
 pub(super) fn early_excess(run: &Run<'_>, verdict: &Verdict, end: u64) -> Option<Verdict> {
     let is_exceeded = |name: &String, max: u64| {
         let Some(measure) = Measure::named(name) else { return run.records.early_counts.get(name) > Some(&max) };
         measurements(run, measure).into_iter().any(|Measurement { level, .. }| {
             let lost = run.records.delays.lost(level.time.start.saturating_sub(REACTION_MAX)..level.time.end);
-            level.value > max && level.time.end <= end && lost < TIMER_MIN
+            level.value > max && level.time.end <= end && (lost < TIMER_MIN || measure == Measure::Memory)
         })
     };
     run.plan?.limits.iter().any(|(name, (_, max))| is_exceeded(name, *max)).then(|| verdict.clone())
@@ -69,10 +69,15 @@ pub(super) fn early_excess(run: &Run<'_>, verdict: &Verdict, end: u64) -> Option
 
 /// Returns the violation of a model in another record of the run, if it stands under the rules about single models.
 pub(super) fn check_again(run: &Run<'_>, record: RunRecord<'_>, model: &str, options: CheckOptions) -> Option<Verdict> {
+    let verdict = verdict_in(run, record, model, options)?;
+    (verdict.judgement == Judgement::Violated && properties(model).needs != Needs::Records).then_some(verdict)
+}
+
+/// Returns the verdict of a model in another record of the run, after the rules about single models.
+pub(super) fn verdict_in(run: &Run<'_>, record: RunRecord<'_>, model: &str, options: CheckOptions) -> Option<Verdict> {
     let expect = [(model.to_owned(), Expectation::Holds)].into();
     let part = Run::new(run.plan, &record).with_options(&expect, Some(&|_| options.clone()));
     let mut findings = Findings::new(&part, check_all(&part, &expect), &[]);
     super::apply(&part, &mut findings, Rule::revises_models);
-    let verdict = findings.verdicts.pop()?.verdict;
-    (verdict.judgement == Judgement::Violated && properties(model).needs != Needs::Records).then_some(verdict)
+    Some(findings.verdicts.pop()?.verdict)
 }

@@ -2,12 +2,14 @@
 
 use hearsay_checkers::Judgement;
 
-use super::Action::{self, Blame, Change, Recorded, Refuse, Revise, ReviseAll};
-use super::{Rule, blame, evidence, final_reads, late_nodes, lost_replicas, programs, replies, unexercised};
+use super::Action::{self, Blame, Change, Recorded, Refuse, Revise, ReviseAll, Unavailable};
+use super::{
+    Rule, blame, evidence, exemptions, final_reads, late_nodes, lost_replicas, programs, replies, step_keys,
+    unexercised,
+};
 use crate::record::facts::incidents::Cause;
 use crate::record::problem::ProblemKind::{
-    DidNotEnd, FaultDidNotBite, HealNotProven, MarksNotHit, NothingRan, OperationNeverSucceeded, ProtocolError,
-    SidecarFailed,
+    DidNotEnd, FaultDidNotBite, HealNotProven, MarksNotHit, ProtocolError, SidecarFailed,
 };
 use crate::report::results::UNAVAILABLE_FAULT;
 use crate::report::types::RuleEffect::{self, AddsFailure, Exempts, RefusesPass, WithdrawsFailure};
@@ -28,6 +30,11 @@ pub const RULES: &[Rule] = &[
     rule("incomplete-history", WithdrawsFailure, Revise(programs::incomplete_history),
         "A killed program may not have recorded the operations that would refute a violation. A violation in the \
         complete part of the history remains."),
+    rule("exempt-key", Exempts, Revise(step_keys::exempt_keys),
+        "A subject's promise is violated only on keys of a scenario that it does not cover: keys that only a `run` step \
+        can have written, or that a step uses at a weaker level."),
+    rule("changed-by-command", WithdrawsFailure, Revise(step_keys::changed_by_command),
+        "The violation needs a key whose result the scenario states after a `run` step, which may have changed it."),
     rule("single-version", Exempts, Revise(evidence::single_version),
         "A scenario wrote each key only once, and a read without a value would have violated the model."),
     rule("missing-plan", RefusesPass, ReviseAll(evidence::missing_plan),
@@ -53,7 +60,7 @@ pub const RULES: &[Rule] = &[
     rule("late-node", Exempts, Revise(late_nodes::exempt_late_nodes),
         "A restarted or new node of Hearsay lacks an earlier broadcast, and the cluster has no periodic exchange."),
     rule("unsettled-change", Exempts, Revise(evidence::unsettled_change),
-        "A preloaded key was changed shortly before a node lost its data, or while a clock was wrong. The \
+        "A preloaded key was changed shortly before a node lost its data, or after a clock had become wrong. The \
         replicas then only have to agree."),
     rule("corrupt-reply", AddsFailure, ReviseAll(replies::corrupt_replies),
         "A successful reply had a value that no client can have written."),
@@ -62,21 +69,27 @@ pub const RULES: &[Rule] = &[
     rule("missed-step", WithdrawsFailure, ReviseAll(evidence::missed_step),
         "A step did not have its intended effect, so the scenario does not show that an expected violation is \
         gone."),
-    rule("judged-exit", Exempts, Change(blame::judged_exit),
-        "The campaign names `restarts`, whose verdict stands for the exits and for the faults that they spoiled."),
-    rule("judged-recovery", Exempts, Change(blame::judged_recovery),
-        "The run has an expected violation of `recovery`, which stands for the recoveries that were not verified."),
-    rule("violation-first", Exempts, Change(blame::refusals_beside_violation),
-        "A stored run lacks the success of some operations, but it has a violation."),
-    rule("nothing-ran", RefusesPass, Refuse(NothingRan, unexercised::nothing_ran),
+    rule("untested-default", Exempts, ReviseAll(evidence::untested_default),
+        "The run had no opportunity to violate a promise or a guarantee that `expect` does not name. It is a scenario, \
+        or its `expect` names another model of the history, and it has tested something else."),
+    rule("judged-exit", Exempts, Change(exemptions::judged_exit),
+        "The campaign names `restarts`, whose verdict stands for the exits, and for the faults and recoveries that \
+        failed after the first exit."),
+    rule("judged-recovery", Exempts, Change(exemptions::judged_recovery),
+        "The run has an expected violation of `recovery`, which stands for the recoveries that were not verified after \
+        the damaging fault."),
+    rule("nothing-ran", RefusesPass, Refuse(unexercised::nothing_ran),
         "No operation succeeded."),
-    rule("untested-operation", RefusesPass, Refuse(OperationNeverSucceeded, unexercised::untested_operations),
+    rule("untested-operation", RefusesPass, Refuse(unexercised::untested_operations),
         "One kind of operation never succeeded, or too few operations did."),
-    rule("untested-upgrade", RefusesPass, Refuse(OperationNeverSucceeded, unexercised::untested_upgrades),
+    rule("untested-upgrade", RefusesPass, Refuse(unexercised::untested_upgrades),
         "No write succeeded after an upgrade, or an operation that had always succeeded never did again."),
-    rule("lasting-outage", RefusesPass, Refuse(OperationNeverSucceeded, unexercised::lasting_outages),
-        "The campaign's `expect` omits `recovery`, and operations that succeeded in the warm-up kept failing after \
-        a fault."),
+    rule("lasting-outage", RefusesPass, Refuse(unexercised::lasting_outages),
+        "The plan lacks the model `recovery`, as in `explore`, and operations that succeeded in the warm-up kept \
+        failing after a fault."),
+    rule("violation-first", Exempts, Change(exemptions::violation_first),
+        "The run has a violation, and some operations were not tested. Either they failed only after an exit or after \
+        the damage that `recovery` found, or the result of the run needs no other model of the history."),
     rule("unsynced-data", WithdrawsFailure, Blame(Cause::SyncNotHonored),
         "Hearsay could not execute a node's `sync` or `syncfs` call. A violation before the first fault that \
         stops a node remains."),
@@ -93,10 +106,10 @@ pub const RULES: &[Rule] = &[
         "The machine delayed the run at the time of the failure, and for long enough to explain it."),
     rule("failed-start", WithdrawsFailure, Change(blame::failed_start),
         "A node other than Maelstrom's exited before the workload began. The outcome is `harness-failed`."),
-    rule(UNAVAILABLE_FAULT, RefusesPass, Refuse(FaultDidNotBite, evidence::unavailable_faults),
-        "The machine cannot inject a kind of fault, and the run is a scenario or has `--require-faults`."),
+    rule(UNAVAILABLE_FAULT, RefusesPass, Unavailable,
+        "The machine cannot inject a kind of fault, and that kind is not optional or the run has `--require-faults`."),
     rule("ineffective-fault", RefusesPass, Recorded(FaultDidNotBite),
-        "A fault did not take effect, or every fault of one kind was skipped."),
+        "A fault did not take effect, or every fault of one kind was skipped. That kind is not optional."),
     rule("unverified-recovery", RefusesPass, Recorded(HealNotProven),
         "The recovery from a fault was not verified within its limit, or a change of the members did not happen."),
     rule("failed-sidecar", RefusesPass, Recorded(SidecarFailed),
@@ -107,6 +120,6 @@ pub const RULES: &[Rule] = &[
         "The run has `--require-marks`, and did not hit a coverage probe."),
     rule("unfinished-run", RefusesPass, Recorded(DidNotEnd),
         "The run was interrupted or crashed."),
-    rule("early-end", RefusesPass, Refuse(DidNotEnd, unexercised::unfinished_phases),
+    rule("early-end", RefusesPass, Refuse(unexercised::unfinished_phases),
         "An exit that `restarts` allows ended the run, and a model must hold or no violation is expected."),
 ];

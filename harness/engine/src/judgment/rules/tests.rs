@@ -15,7 +15,7 @@ use crate::exit::Outcome::{self, AsExpected, HarnessFailed, NotConverged, Nothin
 use crate::facts::Ending::{Exited, Stopped};
 use crate::facts::{Defect, Findings, PreloadCheck, PreloadFacts, StepStatus};
 use crate::record::facts::incidents::Fact;
-use crate::record::faults::UnavailableFault;
+use crate::record::faults::{UnavailableFault, UnavailableFaults};
 use crate::record::observation::Observation;
 use crate::record::problem::ProblemKind;
 use crate::record::reply_error::ReplyError;
@@ -37,16 +37,16 @@ fn either<T>(applies: bool, inside: T, outside: T) -> T {
     if applies { inside } else { outside }
 }
 
-const PHASES: &str = "phase warmup [0..1000]\nphase faults [1000..3000]\nphase healed [3000..19000]\n\
+pub(super) const PHASES: &str = "phase warmup [0..1000]\nphase faults [1000..3000]\nphase healed [3000..19000]\n\
     fault f1 [1000..2000]\nphase final-reads [19000..20000]\n";
 /// A correct history with an overwritten value.
-const CORRECT: &str = "p0 w x=1 [0..10]\np0 w x=2 [20..30]\np1 r x=2 [40..50]\np1 r x=2 [19100..19110]\n";
+pub(super) const CORRECT: &str = "p0 w x=1 [0..10]\np0 w x=2 [20..30]\np1 r x=2 [40..50]\np1 r x=2 [19100..19110]\n";
 
 /// Returns a run of Hearsay's node with a register workload.
-fn own(expect: &str, history: &str) -> Fixture {
+pub(super) fn own(expect: &str, history: &str) -> Fixture {
     let campaign =
         format!("cluster: {{nodes: 3}}\nworkload: {{register: {{}}}}\nphases: {{warmup: 1s}}\nexpect: {{{expect}}}");
-    Fixture::new(&campaign, &format!("{history}\n{PHASES}"))
+    Fixture::new(&campaign, &format!("{history}\n{PHASES}")).only_named(expect)
 }
 
 fn correct() -> Fixture {
@@ -65,11 +65,19 @@ fn subject(workload: &str, model: &str, history: &str) -> Fixture {
         &format!("subject: {name}\n{workload}\nphases: {{warmup: 1s}}\nexpect: {{{model}: holds}}"),
         &format!("{history}\n{PHASES}"),
     )
+    .only_named(model)
 }
 
 fn scenario(expect: &str, history: &str, status: StepStatus) -> Fixture {
     let campaign = format!("cluster: {{nodes: 3}}\nsteps: [write: x, read: x]\nexpect: {{{expect}}}");
     Fixture::new(&campaign, &format!("{history}\n{PHASES}")).with_steps(status)
+}
+
+/// Returns a scenario on a linearizable subject, in which a step follows a command.
+pub(super) fn with_command(step: &str, history: &str) -> Fixture {
+    let campaign = format!("subject: etcd\nsteps: [write: x, run: ls, {step}]");
+    let final_reads = "p3 r x=2 [19200..19210]";
+    Fixture::new(&campaign, &format!("{history}\n{final_reads}\n{PHASES}")).with_steps(StepStatus::Done)
 }
 
 /// Returns an operation in EDN. It takes a millisecond, and its `fields` follow `:f`.
@@ -124,6 +132,12 @@ const BOUNDARIES: &[Boundary] = &[
         let files = vec![history_file("first", &[(NOW, "write", 1)]), history_file("second", &[(NOW + 50, "read", 3)])];
         let fixture = Fixture::of_programs(0, "linearizable").with_facts(|facts| facts.programs = exits);
         fixture.with(|it| it.record.records.to_mut().histories = files)
+    }),
+    boundary("exempt-key", [AsExpected, Violation], |applies| {
+        with_command(either(applies, "read: y", "write: y"), &format!("{CORRECT}p1 r y=7 [60..70]"))
+    }),
+    boundary("changed-by-command", [Unknown, Violation], |applies| {
+        with_command(either(applies, "read: {key: x, returns: 7}", "read: x"), &format!("{CORRECT}p1 r x=7 [60..70]"))
     }),
     boundary("single-version", [AsExpected, Unknown], |applies| {
         let history = format!("p0 w x=1 [0..10]\np1 r x=1 [20..30]\n{}", either(applies, "p1 r x=1 [40..50]", ""));
@@ -215,19 +229,21 @@ const BOUNDARIES: &[Boundary] = &[
     boundary("missed-step", [Unknown, Violation], |applies| {
         scenario("linearizable: violated", CORRECT, either(applies, StepStatus::Missed, StepStatus::Done))
     }),
+    boundary("untested-default", [AsExpected, Unknown], |applies| {
+        let expect = either(applies, "linearizable: holds", "linearizable: holds, monotonic-reads: holds");
+        let campaign = format!(
+            "cluster: {{nodes: 3}}\nworkload: {{register: {{}}}}\nphases: {{warmup: 1s}}\nexpect: {{{expect}}}"
+        );
+        let history = format!("p0 w x=1 [0..10]\np0 w x=2 [20..30]\np1 r x=2 [19100..19110]\n{PHASES}");
+        Fixture::new(&campaign, &history).only_named("linearizable, monotonic-reads")
+    }),
     boundary("judged-exit", [AsExpected, Violation], |applies| {
         let expect = [(either(applies, "restarts", "linearizable").to_owned(), either(applies, Violated, Holds))];
         correct().with_plan(|plan| plan.expect = expect.into()).with_problem(ProblemKind::NodeDied)
     }),
     boundary("judged-recovery", [AsExpected, Unknown], |applies| {
-        let fixture = own(either(applies, "recovery: violated", "recovery: holds"), CORRECT);
-        fixture.given("recovery", either(applies, "not-ready", "")).with_problem(ProblemKind::HealNotProven)
-    }),
-    boundary("violation-first", [AsExpected, Unknown], |applies| {
-        let fixture = own(either(applies, "linearizable: violated", "linearizable: holds"), CORRECT);
-        fixture
-            .given("linearizable", either(applies, "stale-read", ""))
-            .with_problem(ProblemKind::OperationNeverSucceeded)
+        let fixture = own(either(applies, "recovery: violated", "recovery: any"), CORRECT);
+        fixture.with_damage(2_100).with_problem_at(ProblemKind::HealNotProven, 3_000)
     }),
     boundary("nothing-ran", [NothingRan, AsExpected], |applies| {
         own("regular: any", either(applies, "p0 w x=1 [0..10] fail", "p0 w x=1 [0..10]"))
@@ -246,6 +262,12 @@ const BOUNDARIES: &[Boundary] = &[
         let warmup = String::from_iter((1..=9).map(|at| format!("p4 r x=2 [{at}00..{at}10]\n")));
         let history = warmup + CORRECT + &String::from_iter((3..19).map(read));
         own(either(applies, "linearizable: holds", "linearizable: holds, recovery: any"), &history)
+    }),
+    boundary("violation-first", [AsExpected, Unknown], |applies| {
+        let expect = either(applies, "linearizable: violated", "linearizable: violated, monotonic-reads: holds");
+        own(expect, &format!("{CORRECT}p2 d y [60..70] fail"))
+            .given("linearizable", "stale-read")
+            .given("monotonic-reads", "")
     }),
     boundary("unsynced-data", [Unknown, Violation], |applies| {
         stale_read(Fact::SyncNotHonored("no".to_owned()), applies)
@@ -269,7 +291,8 @@ const BOUNDARIES: &[Boundary] = &[
         let campaign = "cluster: {nodes: 3}\nworkload: {register: {max_staleness: 1s}}\nphases: {warmup: 1s}\nexpect: {staleness: holds}";
         let history = "p0 w x=1 [0..10]\np0 w x=2 [10000..10010]\np1 r x=1 [12000..12010]\np1 r x=2 [19100..19110]";
         let delays = stall(either(applies, 10_100, 2_000), 1_500);
-        Fixture::new(campaign, &format!("{history}\n{PHASES}")).with(|it| it.record.records.to_mut().delays = delays)
+        let fixture = Fixture::new(campaign, &format!("{history}\n{PHASES}")).only_named("staleness");
+        fixture.with(|it| it.record.records.to_mut().delays = delays)
     }),
     boundary("failed-start", [HarnessFailed, Violation], |applies| {
         correct().with_problem(ProblemKind::NodeDied).with(|it| {
@@ -279,8 +302,7 @@ const BOUNDARIES: &[Boundary] = &[
     }),
     boundary("unavailable-fault", [Unknown, AsExpected], |applies| {
         let kind = UnavailableFault { kind: "links".to_owned(), count: 1, explanation: "No device.".to_owned() };
-        let fixture = if applies { scenario("linearizable: holds", CORRECT, StepStatus::Done) } else { correct() };
-        fixture.with(|it| it.record.unavailable.kinds = vec![kind])
+        correct().with(|it| it.record.unavailable = UnavailableFaults { kinds: vec![kind], are_required: applies })
     }),
     boundary("ineffective-fault", [Unknown, AsExpected], |applies| recorded(ProblemKind::FaultDidNotBite, applies)),
     boundary("unverified-recovery", [Unknown, AsExpected], |applies| recorded(ProblemKind::HealNotProven, applies)),
@@ -327,7 +349,7 @@ fn a_brief_stall_does_not_excuse_a_constant_lag() {
             let read = if at <= last { at.saturating_sub(2).max(1) } else { at };
             format!("p0 w x={at} [{at}000..{at}010]\np1 r x={read} [{at}500..{at}510]\n")
         };
-        Fixture::new(campaign, &(String::from_iter((1..=19).map(second)) + PHASES))
+        Fixture::new(campaign, &(String::from_iter((1..=19).map(second)) + PHASES)).only_named("staleness")
     };
     assert_eq!(with_stall(lagging_until(19), 1_100), Violation);
     assert_eq!(with_stall(lagging_until(3), 1_100), Unknown);

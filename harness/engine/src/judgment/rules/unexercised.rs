@@ -14,7 +14,7 @@ use hearsay_workloads::{Expectation, RECOVERY, Setting};
 
 use crate::judgment::models::recovery::LastingOutage;
 use crate::judgment::{Findings, Run};
-use crate::record::{ProblemKind, Span, final_reads_from, is_write, seconds};
+use crate::record::{Problem, ProblemKind, Span, final_reads_from, is_write, seconds};
 use crate::report::expectations::outcome_of;
 use crate::schedule::Topic;
 use crate::schedule::final_reads::PHASE;
@@ -35,35 +35,43 @@ const UNCONDITIONAL: [&str; 11] =
 struct Attempts<'a> {
     count: u64,
     successes: u64,
+    first_failure: Option<u64>,
     last_error: Option<&'a str>,
 }
 
-/// Returns the plan and the operations of the workload and the final reads, unless the run already has a result. A
-/// counterexample is valid however many other operations failed. A step may be meant to fail.
-fn workload<'r, 'a>(run: &'r Run<'a>, findings: &Findings) -> Option<(&'a Plan, Vec<&'r Span<'a>>)> {
-    let is_open = !findings.has_violation() && run.spans().iter().any(Span::is_ok);
-    let plan = run.plan.filter(|plan| is_open && plan.runs_workload())?;
+/// Returns the plan and the operations of the workload and the final reads, if any succeeded. A step may be meant to
+/// fail.
+fn workload<'r, 'a>(run: &'r Run<'a>) -> Option<(&'a Plan, Vec<&'r Span<'a>>)> {
+    let plan = run.plan.filter(|plan| plan.runs_workload() && run.spans().iter().any(Span::is_ok))?;
     Some((plan, run.workload_spans()))
 }
 
-pub(super) fn nothing_ran(run: &Run<'_>, _: &Findings) -> Vec<String> {
+pub(super) fn nothing_ran(run: &Run<'_>, _: &Findings) -> Vec<Problem> {
     let is_due = run.requires_operations() || (run.plan_with_clients().is_none() && !run.spans().is_empty());
     let has_failed = run.record.case.is_some() && is_due && !run.spans().iter().any(Span::is_ok);
-    Vec::from_iter(has_failed.then(|| "no operation succeeded, so there is nothing to check".to_owned()))
+    Vec::from_iter(
+        has_failed
+            .then(|| Problem::new(ProblemKind::NothingRan, "no operation succeeded, so there is nothing to check")),
+    )
 }
 
-pub(super) fn untested_operations(run: &Run<'_>, findings: &Findings) -> Vec<String> {
-    let Some((plan, mut operations)) = workload(run, findings) else { return Vec::new() };
+pub(super) fn untested_operations(run: &Run<'_>, _: &Findings) -> Vec<Problem> {
+    let Some((plan, mut operations)) = workload(run) else { return Vec::new() };
     // A correct system refuses to release a lock whose lease has expired.
     let has_lease = plan.workload.load().settings.get(Setting::Lease).is_some();
     operations.retain(|span| !has_lease || span.f != "release");
     let criteria = plan.pass_criteria();
     let planned = criteria.many_successes.then_some(plan.operations.len() as u64);
-    describe_untested(&operations, final_reads_from(run.case).unwrap_or(u64::MAX), planned, criteria.failures_min)
+    let load_ended = final_reads_from(run.case).unwrap_or(u64::MAX);
+    describe_untested(&operations, load_ended, planned, criteria.failures_min)
+}
+
+fn untested(message: String) -> Problem {
+    Problem::new(ProblemKind::OperationNeverSucceeded, message)
 }
 
 /// `planned` is the number of planned operations, or `None` if one success of each kind is enough.
-fn describe_untested(spans: &[&Span<'_>], load_ended: u64, planned: Option<u64>, failures_min: u64) -> Vec<String> {
+fn describe_untested(spans: &[&Span<'_>], load_ended: u64, planned: Option<u64>, failures_min: u64) -> Vec<Problem> {
     // Final reads must not hide that the reads of the workload failed.
     let mut kinds: BTreeMap<(&str, bool), Attempts<'_>> = BTreeMap::new();
     for span in spans {
@@ -76,30 +84,32 @@ fn describe_untested(spans: &[&Span<'_>], load_ended: u64, planned: Option<u64>,
             let attempts = kinds.entry(kind).or_default();
             attempts.count += 1;
             attempts.successes += u64::from(span.is_ok());
+            attempts.first_failure = attempts.first_failure.or((!span.is_ok()).then_some(span.time.end));
             attempts.last_error = span.error.or(attempts.last_error);
         }
     }
 
-    let mut messages = Vec::new();
-    for ((kind, is_final), Attempts { count, successes, last_error }) in kinds {
+    let mut problems = Vec::new();
+    for ((kind, is_final), Attempts { count, successes, first_failure, last_error }) in kinds {
         let error = last_error.map_or_else(String::new, |error| format!("; the last error was: {error}"));
-        if successes == 0 && count >= failures_min {
-            messages.push(format!("no `{kind}` operation succeeded ({count} attempted), so it was not tested{error}"));
+        let message = if successes == 0 && count >= failures_min {
+            format!("no `{kind}` operation succeeded ({count} attempted), so it was not tested{error}")
         } else if planned.is_some() && !is_final && UNCONDITIONAL.contains(&kind) && are_too_few(successes, count) {
-            messages.push(format!(
-                "only {successes} of {count} `{kind}` operations succeeded, which is too few for a pass{error}"
-            ));
-        }
+            format!("only {successes} of {count} `{kind}` operations succeeded, which is too few for a pass{error}")
+        } else {
+            continue;
+        };
+        problems.push(Problem { time: first_failure, ..untested(message) });
     }
 
     let successes = spans.iter().filter(|span| span.is_ok() && span.time.start < load_ended).count() as u64;
-    if let Some(planned) = planned.filter(|planned| messages.is_empty() && are_too_few(successes, *planned)) {
-        messages.push(format!(
+    if let Some(planned) = planned.filter(|planned| problems.is_empty() && are_too_few(successes, *planned)) {
+        problems.push(untested(format!(
             "only {successes} of {planned} planned operations succeeded, which is too few for a pass; lengthen the \
              `phases` or raise `client_timeout`"
-        ));
+        )));
     }
-    messages
+    problems
 }
 
 fn are_too_few(successes: u64, operations: u64) -> bool {
@@ -108,10 +118,10 @@ fn are_too_few(successes: u64, operations: u64) -> bool {
 
 /// Describes each upgrade after which the workload had no successful write, or lost a kind of operation. In a
 /// workload without writes, any operation counts.
-pub(super) fn untested_upgrades(run: &Run<'_>, findings: &Findings) -> Vec<String> {
+pub(super) fn untested_upgrades(run: &Run<'_>, _: &Findings) -> Vec<Problem> {
     // A run that ended early has its own problem.
     let Some(load_ended) = final_reads_from(run.case) else { return Vec::new() };
-    let Some((plan, mut operations)) = workload(run, findings) else { return Vec::new() };
+    let Some((plan, mut operations)) = workload(run) else { return Vec::new() };
     operations.retain(|span| span.time.start < load_ended);
     let has_writes = operations.iter().any(|span| is_write(plan, span));
     let tests = operations.iter().filter(|span| span.is_ok() && (is_write(plan, span) || !has_writes));
@@ -121,8 +131,9 @@ pub(super) fn untested_upgrades(run: &Run<'_>, findings: &Findings) -> Vec<Strin
     // The last polls of `membership` test every version.
     let has_views = Topic::from_plan(plan) == Some(Topic::Views);
     let upgrades = plan.faults.iter().filter(|it| matches!(it.fault, Fault::Upgrade { .. }) && !has_views);
-    let mut messages = Vec::new();
+    let mut problems = Vec::new();
     for FaultWindow { id, to, .. } in upgrades.filter_map(|it| run.case.faults.iter().find(|fault| fault.id == it.id)) {
+        let mut messages = Vec::new();
         if last_test < Some(*to) && plan.pass_criteria().coverage {
             messages.push(format!(
                 "no {} succeeded after {id} (upgrade) ended at {}, so the new version was not tested; raise its `for` \
@@ -136,31 +147,34 @@ pub(super) fn untested_upgrades(run: &Run<'_>, findings: &Findings) -> Vec<Strin
             messages
                 .extend(refused_operations(&operations, first_fault..*to).iter().map(|it| format!("{it} {finding}")));
         }
+        problems.extend(messages.into_iter().map(|message| untested(message).at(*to).of_fault(id)));
     }
-    messages
+    problems
 }
 
 /// Describes a run that ended before its last phase, as after an exit that the campaign allows. Such a run is complete
 /// only if it has shown an expected violation, and no model is expected to hold.
-pub(super) fn unfinished_phases(run: &Run<'_>, Findings { verdicts, problems, .. }: &Findings) -> Vec<String> {
+pub(super) fn unfinished_phases(run: &Run<'_>, Findings { verdicts, problems, .. }: &Findings) -> Vec<Problem> {
     // The steps have their own rule for an early end.
     let models = verdicts.iter().filter(|judged| judged.verdict.checker != STEPS);
     let expects = |expectation| models.clone().any(|judged| judged.expectation == expectation);
     let needs_end = expects(Expectation::Holds) || !expects(Expectation::Violated);
     let would_pass = outcome_of(verdicts, problems) == crate::exit::Outcome::AsExpected;
     let last = run.record.outcome.phases.last().filter(|phase| phase.name != PHASE && needs_end && would_pass);
-    let rest = "so the rest of the plan and the final reads were not executed";
-    Vec::from_iter(last.map(|last| format!("the run ended after {}, {rest}", seconds(last.to))))
+    let rest = "so the rest of the plan and the final reads were not executed; to accept that, expect `any` of the \
+        models that must hold";
+    let problem =
+        |end| Problem::new(ProblemKind::DidNotEnd, format!("the run ended after {}, {rest}", seconds(end))).at(end);
+    Vec::from_iter(last.map(|last| problem(last.to)))
 }
 
 /// Describes a lasting loss of service in a run that does not check `recovery`.
-pub(super) fn lasting_outages(run: &Run<'_>, findings: &Findings) -> Vec<String> {
+pub(super) fn lasting_outages(run: &Run<'_>, findings: &Findings) -> Vec<Problem> {
     let is_due = run.plan.is_some_and(|plan| !plan.expect.contains_key(RECOVERY));
     // A node that does not answer has its own problem.
     let is_unverified = findings.problems.iter().any(|problem| problem.kind == ProblemKind::HealNotProven);
     let outage = (is_due && !is_unverified && !findings.has_violation()).then(|| LastingOutage::of(run)).flatten();
-    let help = "To make this a violation, expect `recovery: holds`. To allow it, expect `recovery: any`";
-    Vec::from_iter(outage.map(|outage| format!("the cluster did not recover. {help}. {}", outage.description)))
+    Vec::from_iter(outage.map(|outage| untested(format!("the cluster did not recover. {}", outage.description))))
 }
 
 /// Describes the operations that always succeeded before `period` and always failed after it.
@@ -222,7 +236,9 @@ mod tests {
     }
 
     fn untested(case: &Case, planned: Option<u64>) -> Vec<String> {
-        describe_untested(&Vec::from_iter(&spans(case)), final_reads_from(case).unwrap_or(u64::MAX), planned, 1)
+        let load_ended = final_reads_from(case).unwrap_or(u64::MAX);
+        let problems = describe_untested(&Vec::from_iter(&spans(case)), load_ended, planned, 1);
+        problems.into_iter().map(|problem| problem.message).collect()
     }
 
     #[test]

@@ -82,7 +82,7 @@ impl From<Fact> for Incident {
             Fact::NotLaunched(details) => (Cause::HarnessFailed, format!("a node could not be launched: {details}")),
             Fact::SyncNotHonored(details) => (Cause::SyncNotHonored, details),
         };
-        Incident { cause, time: None, problem: Problem { kind: cause.problem_kind(), message } }
+        Incident { cause, time: None, problem: Problem::new(cause.problem_kind(), message) }
     }
 }
 

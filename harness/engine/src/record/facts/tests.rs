@@ -79,7 +79,7 @@ fn the_cause_of_an_exit_ignores_numbers_and_warnings() {
 
 #[test]
 fn the_sentences_of_earlier_releases_keep_their_meaning() {
-    let facts = |kind, message: &str| Facts::infer([], &[Problem { kind, message: message.to_owned() }]);
+    let facts = |kind, message: &str| Facts::infer([], &[Problem::new(kind, message.to_owned())]);
     for (message, severity, crash) in [
         ("n3 ended by itself: entry 17 of 5 is missing", Abort, "entry # of # is missing"),
         ("n3 exited unexpectedly: entry 17 of 5 is missing", Abort, "entry # of # is missing"),

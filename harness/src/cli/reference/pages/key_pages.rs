@@ -130,8 +130,9 @@ Hearsay verifies that each fault took effect and that the cluster recovered. If 
 that, the outcome of the run is `unknown`.
 
 With real processes, the disk faults need access to `/dev/fuse`, and `links` needs access to
-`/dev/net/tun`. Without it, `power-cut` only kills the nodes and `links` is skipped; the report says
-so. A campaign with `slow-disk`, `failing-disk` or `full-disk`, or with only `links`, is rejected
+`/dev/net/tun`. Without it, `power-cut` only kills the nodes and `links` is skipped. The run is then
+`unknown`, unless the campaign lists those kinds under `faults.optional`.
+A campaign with `slow-disk`, `failing-disk` or `full-disk`, or with only `links`, is rejected
 before it starts. `hearsay doctor` explains how to get access.
 
 The [faults on connections](connection-faults.md) need the same device as `links`, and a subject that

@@ -1,0 +1,79 @@
+//! The rules about the keys of a scenario whose history does not tell the whole story. A command changes keys without
+//! an operation, and a step can use a level that a promise does not cover.
+
+use std::collections::BTreeSet;
+
+use hearsay_checkers::{Judgement, Outcome, Reason, Verdict};
+use hearsay_plan::steps::Task;
+
+use super::cleared;
+use super::parts::{check_again, record_before, record_without, verdict_in};
+use crate::judgment::Run;
+use crate::judgment::models::is_of_clients;
+use crate::record::{Observation, RunRecord, StepStatus};
+
+/// Checks a violated promise again without the keys that it does not cover.
+pub(super) fn exempt_keys(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
+    let model = verdict.checker.as_str();
+    let keys = run.plan?.exempt_keys.get(model).filter(|_| verdict.judgement == Judgement::Violated)?;
+    let keys = BTreeSet::from_iter(keys.iter().map(String::as_str));
+    let mut revised = verdict_in(run, without_keys(run, &keys)?, model, run.options(model))?;
+    let names = Vec::from_iter(keys).join(", ");
+    revised
+        .assumptions
+        .push(format!("The promise does not cover the keys of a command or of a weaker level: {names}."));
+    Some(revised)
+}
+
+/// Withdraws a violation that needs a key whose result the scenario states after a command. The history lacks the
+/// changes of the command, and the scenario says that the result is correct.
+pub(super) fn changed_by_command(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
+    if verdict.judgement != Judgement::Violated || verdict.liveness || !is_of_clients(run, verdict) {
+        return None;
+    }
+    let steps = run.plan?.steps.iter().zip(&run.facts.steps);
+    let mut later = steps.skip_while(|(step, _)| !matches!(&step.task, Task::Command(it) if !it.is_check));
+    let (_, command) = later.next()?;
+    let began = command.from?;
+    let done = later.filter(|(_, report)| report.status == StepStatus::Done);
+    let stated = done.filter_map(|(step, _)| step.operation()).filter(|operation| operation.returns.is_some());
+    let keys = BTreeSet::from_iter(stated.map(|operation| operation.action.key()));
+
+    // A transaction has no single key.
+    let model = verdict.checker.as_str();
+    let remains = |record| check_again(run, record, model, run.options(model)).is_some();
+    let has_later_operations = run.spans().iter().any(|span| span.time.start >= began);
+    if !has_later_operations || (!keys.contains("") && without_keys(run, &keys).is_none_or(remains)) {
+        return None;
+    }
+    if remains(record_before(run, began)) {
+        return None;
+    }
+
+    let sentence = format!(
+        "{} may have changed a key whose result the scenario states, and the history lacks that change. Give the \
+         command its own keys, or expect `{model}: any`.",
+        command.title()
+    );
+    let revised = Verdict { explanation: verdict.explanation.clone(), ..cleared(verdict) };
+    Some(revised.unknown(Reason::NotObserved, sentence))
+}
+
+/// Returns the record without the operations and the polled values of some keys, or `None` if it has no such operation.
+fn without_keys(run: &Run<'_>, keys: &BTreeSet<&str>) -> Option<RunRecord<'static>> {
+    let is_omitted = |key: Option<&str>| key.is_some_and(|key| keys.contains(key));
+    let spans = run.spans().iter().filter(|span| is_omitted(span.key) && span.outcome != Outcome::Fail);
+    let operations = BTreeSet::from_iter(spans.map(|span| span.index));
+    if operations.is_empty() {
+        return None;
+    }
+
+    let mut record = record_without(run, u64::MAX, &operations)?;
+    for observation in &mut record.records.to_mut().observations {
+        if let Observation::Answer { added, removed, .. } = observation {
+            added.retain(|item| !is_omitted(item.key()));
+            removed.retain(|item| !is_omitted(item.key()));
+        }
+    }
+    Some(record)
+}
