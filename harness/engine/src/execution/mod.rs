@@ -126,8 +126,12 @@ async fn execute<'a>(
 ) -> Result<(), Stop> {
     let Context { plan, environment, probe } = context;
     let startup = unless_ended(environment, start(context)).await.ok_or(Stop::Ended)??;
-    fill(context, preloader, startup, outcome).await?;
     // The cluster has started, so the exit of a node is now a result of the run and not an error of its setup.
+    if unless_ended(environment, environment.prepare_clients()).await.is_none() {
+        let message = "the run ended before its workload, while Hearsay tried the operations that a client may lack";
+        outcome.problem(ProblemKind::DidNotEnd, message);
+    }
+    fill(context, preloader, startup, outcome).await?;
     let plan = unless_ended(environment, environment.calibrate(startup)).await.transpose()?.flatten().unwrap_or(plan);
     outcome.notes.extend(plan.describe_fit());
 
@@ -166,12 +170,11 @@ async fn start(Context { environment, probe, .. }: Context<'_>) -> Result<Durati
     let began = environment.now();
     environment.set_up().await.map_err(|error| Stop::SetUp(error.0))?;
     probe.wait_until_healthy(environment.ready_within()).await.map_err(|error| Stop::NotReady(error.0))?;
-    let startup = Duration::from_nanos(environment.now().saturating_sub(began));
-    environment.prepare_clients().await;
-    Ok(startup)
+    Ok(Duration::from_nanos(environment.now().saturating_sub(began)))
 }
 
-/// Writes the preloaded keys. A standard campaign continues without them if the subject refuses them.
+/// Writes the preloaded keys. If the subject refuses them, a standard campaign continues without them, but it can pass
+/// only if the client does not support them.
 async fn fill<'a>(
     context: Context<'a>,
     preloader: &mut Option<Preloader<'a>>,
@@ -186,7 +189,13 @@ async fn fill<'a>(
             return Err(Stop::Preload(error));
         }
         Some(Err(error)) => {
-            outcome.notes.push(format!("the run has no preload, because {error}"));
+            let message = format!("the run has no preload, because {error}");
+            if let FillError::Unsupported(_) = error {
+                outcome.notes.push(message);
+            } else {
+                let help = "if the system cannot store such keys, let its client answer `unsupported`";
+                outcome.problem(ProblemKind::OperationNeverSucceeded, format!("{message}; {help}"));
+            }
             if let Some(preloader) = preloader.take() {
                 preloader.finish();
             }

@@ -3,7 +3,7 @@
 //! | Stage of the run | A node with a policy exits by itself |
 //! |---|---|
 //! | Startup, and from the first fault until the cluster has recovered | It is restarted |
-//! | The workload runs, and no fault has begun | The exit is unexpected |
+//! | The cluster is ready, and no fault has begun | The exit is unexpected |
 //! | The cluster has recovered | It is restarted once, because a process may notice a fault late |
 //!
 //! If the cause of an exit is in doubt, the node is restarted and the run cannot pass.
@@ -41,7 +41,7 @@ const PAUSE_ATTEMPTS: u32 = 3;
 pub enum Stage {
     /// The cluster is not ready yet. A shell stays in this stage.
     Startup,
-    /// The workload runs, and no fault has begun.
+    /// The cluster is ready, and no fault has begun.
     BeforeFaults,
     /// A fault has begun, and the cluster has not recovered from the last one.
     Faults,
@@ -238,7 +238,7 @@ impl Nodes {
     }
 
     /// Begins a stage, or begins it again. A run without faults has nothing to recover from.
-    pub(crate) fn begin_stage(&self, stage: Stage) {
+    pub fn begin_stage(&self, stage: Stage) {
         for supervisor in self.shared.lock().values_mut().flat_map(|slot| &mut slot.supervisor) {
             if stage != Stage::Recovered || supervisor.stage == Stage::Faults {
                 supervisor.stage = stage;

@@ -11,10 +11,11 @@ use hearsay_support::NS_PER_MS;
 
 use super::{Change, Data, Preloader};
 use crate::execution::{Access, CallError, Deadline, PreloadClient};
+use crate::record::is_unsupported;
 
 /// The pause after a write has failed at several nodes.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// The time for which a standard campaign repeats a write. It can run without a preload.
+/// The time for which a standard campaign repeats a write once another has succeeded. It can run with fewer keys.
 const STANDARD_RETRY_TIME: Duration = Duration::from_secs(5);
 /// The number of changes in flight. A change that meets a fault must not hold up all others.
 const CHANGES_IN_FLIGHT: usize = 3;
@@ -26,8 +27,8 @@ const TIMESTAMP_STEP_MAX: u64 = 1_000 * NS_PER_MS;
 pub(crate) enum FillError {
     #[error("no node accepted the preloaded key {} ({node}: {reason})", Preload::key(*index))]
     Refused { index: u32, node: NodeId, reason: String },
-    #[error("the writes of the preload succeeded, but no read returned a written value ({0})")]
-    Unreadable(String),
+    #[error("the client answered the write of a preloaded key with \"{0}\"")]
+    Unsupported(String),
     #[error(transparent)]
     Harness(#[from] HarnessError),
 }
@@ -39,8 +40,8 @@ struct Fill {
     /// The lowest key that could not be written.
     end: Cell<u32>,
     first_success: Cell<Option<u64>>,
-    /// The nanoseconds for which one write is repeated.
-    retry_time: u64,
+    /// The time for which one write is repeated.
+    retry_time: Duration,
 }
 
 impl Preloader<'_> {
@@ -55,7 +56,7 @@ impl Preloader<'_> {
             next: Cell::new(0),
             end: Cell::new(self.settings.keys),
             first_success: Cell::new(None),
-            retry_time: within.map_or(limit, |_| STANDARD_RETRY_TIME).as_nanos() as u64,
+            retry_time: limit,
         };
         let results = join_all((0..self.concurrency()).map(|writer| self.write_keys(&fill, writer))).await;
         let keys = fill.next.get().min(fill.end.get());
@@ -67,7 +68,7 @@ impl Preloader<'_> {
 
         // Old data has reached every replica and every disk long before a fault.
         if !self.plan.abilities().lists_entries {
-            self.await_replication().await?;
+            self.await_replication().await;
         }
         self.environment.end_preload()?;
         self.facts().keys = keys;
@@ -85,7 +86,9 @@ impl Preloader<'_> {
                 continue;
             }
             let access = Access::Create(self.data.borrow().first_value(index));
-            let retries = Deadline::after(self.environment, fill.retry_time);
+            let retry_time = deadline().map_or(fill.retry_time, |_| STANDARD_RETRY_TIME);
+            let retries = Deadline::after(self.environment, retry_time.as_nanos() as u64);
+            let mut unsupported = 0;
             for attempt in 1.. {
                 let node = fill.servers[server % fill.servers.len()];
                 let reason = match client.send(node, Preload::key(index), access).await {
@@ -96,6 +99,11 @@ impl Preloader<'_> {
                         reason
                     }
                 };
+                unsupported = if is_unsupported(&reason) { unsupported + 1 } else { 0 };
+                if unsupported == fill.servers.len() {
+                    fill.end.set(fill.end.get().min(index));
+                    return Err(FillError::Unsupported(reason));
+                }
                 if retries.has_passed() {
                     fill.end.set(fill.end.get().min(index));
                     return Err(FillError::Refused { index, node, reason });

@@ -133,9 +133,11 @@ fn withdrawn(verdict: &Verdict, cause: Cause, reason: &str) -> Verdict {
 }
 
 /// Turns the exits of a run whose workload never began into errors of its setup. For a Maelstrom node, the start is
-/// the first request of the test.
+/// the first request of the test. A node that crashes at a test read has started too.
 pub(super) fn failed_start(run: &Run<'_>, findings: &mut Findings) {
-    let has_begun = run.record.case.is_some() || !run.record.outcome.phases.is_empty();
+    let mut crashed = run.facts.exits.iter().filter(|exit| exit.severity > Severity::Deliberate);
+    let has_crashed_in_probe = crashed.any(|exit| exit.node.is_some_and(|node| run.facts.probed.contains(&node)));
+    let has_begun = run.record.case.is_some() || !run.record.outcome.phases.is_empty() || has_crashed_in_probe;
     let is_setup = !has_begun && run.plan.is_some_and(|plan| plan.workload.name() != "maelstrom");
     for exit in Vec::from_iter(findings.problems.extract_if(.., |it| is_setup && it.kind == ProblemKind::NodeDied)) {
         let message = format!("the cluster did not start, so nothing was tested: {}", exit.message);

@@ -105,7 +105,8 @@ pub const RULES: &[Rule] = &[
     rule("delay", WithdrawsFailure, Blame(Cause::Delayed),
         "The machine delayed the run at the time of the failure, and for long enough to explain it."),
     rule("failed-start", WithdrawsFailure, Change(blame::failed_start),
-        "A node other than Maelstrom's exited before the workload began. The outcome is `harness-failed`."),
+        "A node other than Maelstrom's exited before the cluster was ready, unless it crashed after it had started to \
+        listen and Hearsay had sent it a request. The outcome is `harness-failed`."),
     rule(UNAVAILABLE_FAULT, RefusesPass, Unavailable,
         "The machine cannot inject a kind of fault, and that kind is not optional or the run has `--require-faults`."),
     rule("ineffective-fault", RefusesPass, Recorded(FaultDidNotBite),

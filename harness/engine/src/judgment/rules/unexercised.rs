@@ -14,7 +14,7 @@ use hearsay_workloads::{Expectation, RECOVERY, Setting};
 
 use crate::judgment::models::recovery::LastingOutage;
 use crate::judgment::{Findings, Run};
-use crate::record::{Problem, ProblemKind, Span, final_reads_from, is_write, seconds};
+use crate::record::{Problem, ProblemKind, Span, final_reads_from, is_unsupported, is_write, seconds};
 use crate::report::expectations::outcome_of;
 use crate::schedule::Topic;
 use crate::schedule::final_reads::PHASE;
@@ -27,6 +27,8 @@ const SUCCESS_PERCENT_MIN: u64 = 5;
 const MULTI_STEP: &str = "multi-step txn";
 /// This many failures without a success show that an upgrade made a node refuse an operation.
 const REFUSALS_MIN: usize = 4;
+/// This many failures without a success show that conflicts do not explain the failures of a shape of transaction.
+const SHAPE_FAILURES_MIN: u64 = 20;
 /// The operations that have no condition, so that a refusal tests nothing.
 const UNCONDITIONAL: [&str; 11] =
     ["read", "poll", MULTI_STEP, "write", "add", "append", "w", "transfer", "enqueue", "send", "generate"];
@@ -63,11 +65,44 @@ pub(super) fn untested_operations(run: &Run<'_>, _: &Findings) -> Vec<Problem> {
     let criteria = plan.pass_criteria();
     let planned = criteria.many_successes.then_some(plan.operations.len() as u64);
     let load_ended = final_reads_from(run.case).unwrap_or(u64::MAX);
-    describe_untested(&operations, load_ended, planned, criteria.failures_min)
+    let problems = describe_untested(&operations, load_ended, planned, criteria.failures_min);
+    if problems.is_empty() && criteria.many_successes {
+        return untested_shapes(&operations).into_iter().map(untested).collect();
+    }
+    problems
 }
 
 fn untested(message: String) -> Problem {
     Problem::new(ProblemKind::OperationNeverSucceeded, message)
+}
+
+/// Describes the shapes of transaction that never succeeded, although the client did not call them unsupported.
+fn untested_shapes(spans: &[&Span<'_>]) -> Vec<String> {
+    let mut shapes: BTreeMap<&str, Attempts<'_>> = BTreeMap::new();
+    for span in spans.iter().filter(|span| !span.error.is_some_and(is_unsupported)) {
+        let part = |index: usize| span.steps.iter().filter_map(move |step| step.items()?.get(index)?.as_name());
+        let keys = BTreeSet::from_iter(part(1)).len();
+        let properties = [
+            ("has several writes", part(0).filter(|f| *f != "r").count() > 1),
+            ("uses a key twice", keys < part(1).count()),
+            ("uses more than three keys", keys > 3),
+        ];
+        for (shape, _) in properties.into_iter().filter(|(_, applies)| *applies) {
+            let attempts = shapes.entry(shape).or_default();
+            attempts.count += 1;
+            attempts.successes += u64::from(span.is_ok());
+            attempts.last_error = span.error.or(attempts.last_error);
+        }
+    }
+
+    let untested = shapes.into_iter().filter(|(_, it)| it.successes == 0 && it.count >= SHAPE_FAILURES_MIN);
+    Vec::from_iter(untested.take(1).map(|(shape, Attempts { count, last_error, .. })| {
+        format!(
+            "no transaction that {shape} succeeded ({count} attempted), so it was not tested; a client without such \
+             transactions must answer `unsupported`; the last error was: {}",
+            last_error.unwrap_or("none")
+        )
+    }))
 }
 
 /// `planned` is the number of planned operations, or `None` if one success of each kind is enough.
