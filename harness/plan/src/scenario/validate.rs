@@ -12,7 +12,7 @@ use crate::campaign::Campaign;
 use crate::diagnostic::Diagnostic;
 use crate::make::unchecked_plan;
 use crate::script::{
-    CLIENTS_MAX, Condition, Inspection, NodeChoice, Operation, PRELOADED, STEPS_MAX, Step, Task, VALUE_MAX, verbs,
+    CLIENTS_MAX, Condition, Inspection, NodeChoice, Operation, STEPS_MAX, Step, Task, VALUE_MAX, verbs,
 };
 use crate::subject::{Deletes, Direction, Subject};
 use crate::validate::describe_conflict;
@@ -24,11 +24,17 @@ fn require(holds: bool, message: impl FnOnce() -> String, help: &str) -> Check {
     if holds { Ok(()) } else { Err(Diagnostic::new(message(), help)) }
 }
 
+fn check_json(returns: Option<&str>) -> Check {
+    let is_valid = returns.is_none_or(|json| serde_json::from_str::<serde_json::Value>(json).is_ok());
+    require(is_valid, || "`returns` is not JSON".to_owned(), "generate the plan again from its scenario")
+}
+
 impl Campaign {
     /// Returns each invalid step with its position. If all are valid, returns the other problems of the plan.
     pub(crate) fn step_problems(&self) -> Vec<(Option<usize>, Diagnostic)> {
         let plan = unchecked_plan(self, 0);
-        let of_steps = Vec::from_iter(plan.step_problems().into_iter().map(|(index, problem)| (Some(index), problem)));
+        let problems = plan.step_problems().into_iter().chain(plan.impossible_results());
+        let of_steps = Vec::from_iter(problems.map(|(index, problem)| (Some(index), problem)));
         if !of_steps.is_empty() {
             return of_steps;
         }
@@ -302,13 +308,9 @@ impl<'a> State<'a> {
         }
         check_lock_order(previous, operation)?;
         self.check_preloaded_keys(action)?;
-        operation.returns.iter().try_for_each(|result| self.check_result(verb, action.key(), result))?;
+        check_json(operation.returns.as_deref())?;
         operation.level.iter().try_for_each(|level| self.check_level(level, operation))?;
         self.check_values(action)
-    }
-
-    fn is_preloaded(&self, key: &str) -> bool {
-        self.plan.preload.zip(Preload::index_of(key.as_bytes())).is_some_and(|(preload, index)| index < preload.keys)
     }
 
     fn check_preloaded_keys(&self, action: &Action) -> Check {
@@ -334,7 +336,7 @@ impl<'a> State<'a> {
         let has_same_type = matches!(workload.name(), "register" | "scan" | "cas")
             || (self.plan.subject.is_some() && Preload::follows(workload));
         require(
-            has_same_type || !workload.keys(action).into_iter().any(|key| self.is_preloaded(key)),
+            has_same_type || !workload.keys(action).into_iter().any(|key| self.plan.is_preloaded(key)),
             || format!("the preloaded keys are registers, so the `{}` workload cannot use them", workload.name()),
             "use another key, or the `register` workload",
         )
@@ -358,29 +360,7 @@ impl<'a> State<'a> {
                 "use the `register` workload, or `wait: converged`",
             )?,
         }
-        let result = returns.as_deref().zip(key.as_deref()).filter(|(result, _)| *result != r#""not-a-replica""#);
-        result.map_or(Ok(()), |(result, key)| self.check_result(name, key, result))
-    }
-
-    /// Checks that an operation can return the result in `returns`.
-    fn check_result(&self, verb: &str, key: &str, json: &str) -> Check {
-        let invalid =
-            |_| Diagnostic::new("`returns` is not JSON".to_owned(), "generate the plan again from its scenario");
-        let result: serde_json::Value = serde_json::from_str(json).map_err(invalid)?;
-        let is_list = result.as_array().is_some_and(|items| items.iter().all(serde_json::Value::is_u64));
-        let (is_possible, help) = match (self.plan.workload.name(), verb) {
-            (_, "read" | "read-local") if result == PRELOADED => {
-                (self.is_preloaded(key), "add `preload`, and name one of its keys, such as hearsay-0000001")
-            }
-            ("set" | "broadcast", "read") => (is_list, "write a list of numbers, such as [1, 2]"),
-            (_, "read" | "read-local" | "dequeue") => {
-                (result.is_i64() || is_list, "write a number, or `null` for no value")
-            }
-            (_, "scan") => (result.is_object(), "write a map from keys to values, such as {x: 1}"),
-            (_, "txn") => (result.is_array(), "write the transaction with its results, such as [[r, x, 1]]"),
-            _ => (true, ""),
-        };
-        require(is_possible || result.is_null(), || format!("`{verb}` cannot return {json}"), help)
+        check_json(returns.as_deref())
     }
 
     fn check_values(&mut self, action: &'a Action) -> Check {
