@@ -2,9 +2,11 @@
 //!
 //! ```text
 //! validate.rs  the rules for the steps
+//! results.rs   the results that `returns` can state
 //! text/        writes a plan as a scenario file
 //! ```
 
+mod results;
 pub(crate) mod text;
 pub(crate) mod validate;
 

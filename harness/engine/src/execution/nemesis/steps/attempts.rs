@@ -9,7 +9,7 @@ use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
 use hearsay_faults::{Endpoint, Fault, HarnessResult};
 use hearsay_plan::steps::{Inspection, IntendedOutcome, Operation, PRELOADED, Step, Task, is_read};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Effect;
 use crate::execution::preload::preloaded_value;
@@ -231,23 +231,47 @@ impl<'a> Sender<'a> {
         let (verb, key) = request;
         let plan = self.context.plan;
         let is_read = matches!(verb, "read" | "read-local");
-        let normalized = |value: Value| match value {
-            // A counter that was never changed has no value in some systems.
-            Value::Null if verb == "read" && plan.workload.name() == "counter" => vec![0.into()],
-            Value::Null if is_read => Vec::new(),
-            Value::Array(mut items) if is_read => {
-                items.sort_by_key(Value::to_string);
-                items
+        let normalized = |value: &Value| -> Value {
+            match (verb, value) {
+                // A counter that was never changed has no value in some systems.
+                ("read", Value::Null) if plan.workload.name() == "counter" => json!([0]),
+                ("read" | "read-local", _) => unordered(value),
+                ("scan", Value::Object(rows)) => rows.iter().map(|(key, row)| (key.clone(), unordered(row))).collect(),
+                // A client need not repeat the writes of a transaction.
+                ("txn", _) => {
+                    let reads = value.as_array().into_iter().flatten().filter(|step| step[0] == "r");
+                    reads.map(|step| Value::from(items(&step[2]))).collect()
+                }
+                ("call", _) => value.clone(),
+                _ => items(value).into(),
             }
-            other => vec![other],
         };
         let resolved = |value: Value| match preloaded_value(plan, key) {
             Some(first) if is_read && value == PRELOADED => first.into(),
             _ => value,
         };
-        serde_json::from_str(expected)
-            .is_ok_and(|expected| normalized(resolved(expected)) == normalized(result.clone()))
+        serde_json::from_str(expected).is_ok_and(|expected| normalized(&resolved(expected)) == normalized(result))
     }
+}
+
+/// Returns the items of a result. A client may write `null` for an empty list, and `5.0` for `5`.
+fn items(result: &Value) -> Vec<Value> {
+    let item = |value: &Value| match value.as_f64() {
+        Some(number) if value.is_f64() && number.fract() == 0.0 => json!(number as i64),
+        _ => value.clone(),
+    };
+    match result {
+        Value::Null => Vec::new(),
+        Value::Array(values) => values.iter().map(item).collect(),
+        value => vec![item(value)],
+    }
+}
+
+/// Returns the items of a result in a canonical order.
+fn unordered(result: &Value) -> Value {
+    let mut items = items(result);
+    items.sort_by_key(Value::to_string);
+    items.into()
 }
 
 /// Returns the values of a register in the form that a read has.

@@ -209,3 +209,40 @@ fn a_written_scenario_keeps_the_workload_of_every_shipped_campaign() {
     }
     assert!(written > 50, "{written}");
 }
+
+#[test]
+fn a_result_that_the_operation_cannot_have_is_refused() {
+    const SIBLINGS: &str = "cluster: {nodes: 3, conflict: dcc}";
+    const NODES: &str = "cluster: {nodes: 3}";
+    for (step, rest, possible, impossible) in [
+        ("read: {key: x, returns: ?}", NODES, "null; 1; [1]; []", "-1; [1, 2]; {x: 1}; true; 1.5"),
+        ("read: {key: x, returns: ?}", SIBLINGS, "[1, 2]", "[1, 1]; [1, null]"),
+        ("add: x ; read: {key: x, returns: ?}", SIBLINGS, "null; []; [2, 1]", "1; [1, 1]"),
+        ("read-local: {key: x, returns: ?}", NODES, "null; 1", "not-a-replica; [1, 2]"),
+        ("view: {via: n2, returns: ?}", NODES, "all; [n2]", "[n1, n3]"),
+        (
+            "scan: {key: a, limit: 2, returns: ?}",
+            NODES,
+            "{}; {a: 1, ab: [2]}",
+            "null; []; [[a, 1]]; {b: 1}; {a: null}; {a: x}; {a: 1, ab: 2, ac: 3}",
+        ),
+        (
+            "txn: {ops: [[r, x], [append, y, 1]], returns: ?}",
+            ETCD,
+            "[[r, x, null], [append, y, 1]]; [[r, x, [1, 2]], [append, y, 1]]",
+            "null; [[r, x, []]]; [[r, x, 1], [append, y, 1]]; [[r, y, []], [append, y, 1]]; [[r, x, []], [append, y, 2]]",
+        ),
+        ("dequeue: {key: x, returns: ?}", "subject: redis-sentinel", "null; 1", "[]; [1]"),
+        ("watch: {key: x, returns: ?}", ETCD, "[]; [1, null]", "1; {x: 1}; [a]"),
+        ("revision: {returns: ?}", ETCD, "3", "null; [3]"),
+    ] {
+        for result in possible.split("; ") {
+            plan(&step.replace('?', result), rest);
+        }
+        for result in impossible.split("; ") {
+            let step = step.replace('?', result);
+            let error = parse("s.yaml", &scenario(&step, rest)).expect_err(&step).to_string();
+            assert!(error.contains("cannot return") && error.contains("help:"), "{step}: {error}");
+        }
+    }
+}
