@@ -17,6 +17,7 @@ use crate::group::Group;
 use crate::node_command::node_command;
 use crate::operator::SubjectOperator;
 use crate::output::Output;
+use crate::programs::reported_launch_error;
 
 /// The number of final characters of the output that the evidence of a success quotes.
 pub(crate) const SUCCESS_CHARACTERS_MAX: usize = 100;
@@ -46,6 +47,7 @@ impl SubjectOperator {
             .map_err(ActionError)?;
         let text = self.redact(&output.text().unwrap_or_default());
         let failure = match status {
+            Some(_) if reported_launch_error(&text).is_some() => "could not run one of its programs".to_owned(),
             Some(status) if status.success() => {
                 return Ok(format!("`{key}` succeeded{}.", quote(&text, SUCCESS_CHARACTERS_MAX)));
             }

@@ -14,6 +14,7 @@ use nix::sys::prctl::set_child_subreaper;
 use tokio::sync::watch;
 
 use super::AssertionFiles;
+use super::launch_errors::{reported_launch_error, silenced_launch_error};
 use super::process::{Order, supervise};
 use super::runners::{Collector, Directories, Ended, without_colors};
 use super::traffic::TrafficLog;
@@ -115,6 +116,7 @@ impl Launcher {
         command: Program<'_>,
         began: Instant,
     ) -> io::Result<()> {
+        let words = command.0;
         let (mut command, collector) = self.prepare(program, number, command)?;
         let log = self.operator.log.with_file_name(format!("{}.log", program.name));
         let output = Output::append_to(&log, &format!("start {}", program.starts))?;
@@ -155,11 +157,19 @@ impl Launcher {
         let has_failed =
             matches!(ending, Ending::Exited(1..)) || tests.as_ref().is_some_and(|it| !it.failed.is_empty());
         let reason = if has_failed { disturbance.and_then(|describe| describe()) } else { None };
-        match reason {
+        let launch_error = if ending == Ending::Cancelled { None } else { self.launch_error(words, &output) };
+        match launch_error.or(reason) {
             Some(reason) => program.record_results(Ending::Error(reason), None, time, &output),
             None => program.record_results(ending, tests, time, &output),
         }
         Ok(())
+    }
+
+    /// Describes a part of a command that could not run.
+    fn launch_error(&self, words: &[String], output: &str) -> Option<String> {
+        let subject = Subject { folder: self.directory.clone(), ..self.stored.clone() };
+        let silenced = || if words[0] == IN_IMAGE { None } else { silenced_launch_error(words, &subject) };
+        reported_launch_error(output).or_else(silenced)
     }
 
     /// Returns a function that names an event since this call which a check need not tolerate.

@@ -10,10 +10,12 @@ use std::time::Instant;
 use hearsay_core::NodeId;
 use hearsay_engine::facts::Ending;
 use hearsay_engine::{CommandEnd, escape_controls};
+use hearsay_plan::Subject;
 use hearsay_plan::steps::Command;
 use hearsay_plan::subject::{IN_IMAGE, RunOn};
 use hearsay_workloads::ResultSource;
 
+use super::launch_errors::{reported_launch_error, silenced_launch_error};
 use super::runners::{Collector, Directories, Ended, install_hooks, without_colors};
 use crate::custom_faults::{FAILURE_CHARACTERS_MAX, SUCCESS_CHARACTERS_MAX, quote};
 use crate::operator::SubjectOperator;
@@ -70,6 +72,16 @@ impl SubjectOperator {
         };
         let timed_out = || format!("was killed after its timeout of {} s", entry.timeout.as_secs_f64());
         let failure = status.map_or_else(timed_out, |status| format!("failed ({status})"));
+        let version = self.places.versions_of(node).current();
+        let is_in_image = version.image.is_some() && (entry.run_on == RunOn::Node || words[0] == IN_IMAGE);
+        let silenced = || {
+            let subject = Subject { folder: command.directory.clone(), ..version.subject.clone() };
+            if is_in_image { None } else { silenced_launch_error(&words, &subject) }
+        };
+        if let Some(error) = reported_launch_error(text).or_else(silenced) {
+            return Ok(CommandEnd::Error(described(&format!("did not finish its work ({error})"))));
+        }
+
         // A test that has failed before a kill still counts.
         let ending = status.and_then(|status| status.code()).map_or(Ending::TimedOut, Ending::Exited);
         let (ending, tests) = match collector {
@@ -82,6 +94,13 @@ impl SubjectOperator {
                 violation_codes: &[1, 101],
                 load_began,
             }),
+            // `!` or a pipe can hide the exit code of a program that crashed.
+            None if command.is_check
+                && ending == Ending::Exited(0)
+                && let error @ Ending::Error(_) = Ending::Exited(1).with_crash_report(text) =>
+            {
+                (error, None)
+            }
             None => (ending.with_crash_report(text).with_thread_reports(text), None),
         };
 

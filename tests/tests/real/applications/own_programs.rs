@@ -79,6 +79,8 @@ fn a_program_that_does_not_finish_is_no_pass() {
         ("check: [python3, -c, import absent]", 2, "ModuleNotFoundError"),
         ("check: [sh, -c, 'echo >$HEARSAY_HISTORY']", 2, "no model checked it"),
         ("check: [sh, -c, 'printf [ >$ANTITHESIS_SDK_LOCAL_OUTPUT']", 2, "ends inside a line"),
+        ("check: [sh, -c, 'absent | grep 1']", 2, "a part of it could not run"),
+        ("check: [sh, -c, '! absent 2>/dev/null']", 2, "`absent` is not installed"),
         ("check: [absent]", 64, "needs the program `absent`"),
         ("", 64, "nothing would be tested"),
     ] {

@@ -99,6 +99,23 @@ fn commands_are_classified_and_can_be_canceled() {
 }
 
 #[test]
+fn a_command_that_could_not_run_says_nothing_about_the_system() {
+    require!(python);
+    let place = place("");
+    for (step, expectation) in [
+        ("check: missing-cli get a | grep 1", "violated"),
+        ("check: '! missing-cli get a'", "holds"),
+        ("check: missing-cli get a 2>&1 | grep -x 1", "holds"),
+        ("check: {command: '! python3 -c \"import missing\"', run_on: node}", "holds"),
+        ("run: ./node.py | cat", "holds"),
+    ] {
+        let rest = format!("subject: subject.yaml\nexpect: {{steps: {expectation}}}");
+        run(&place, step, &rest, "").expect_code(2).expect_output("did not finish its work");
+    }
+    run(&place, "check: cat node.py 2>&1 | grep -x 1", REST, "").expect_code(1);
+}
+
+#[test]
 fn an_unsupported_operation_is_not_awaited() {
     require!(python);
     let place = place("");

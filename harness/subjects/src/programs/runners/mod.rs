@@ -39,7 +39,8 @@ use commands::{Invocation, invocations};
 pub(super) use ending::Ended;
 pub(super) use events::without_colors;
 use events::{Events, Kind};
-use scripts::{Scripts, shell_script};
+use scripts::Scripts;
+pub(super) use scripts::shell_script;
 use table::{HOOK_OPTIONS, OnSignal, Report, Runner, runners};
 
 const HOOKS: [(&str, &str); 15] = [

@@ -50,7 +50,7 @@ impl Scripts {
 }
 
 /// Returns the text of a file, if it is a shell script.
-pub(super) fn shell_script(path: &Path) -> Option<String> {
+pub(in crate::programs) fn shell_script(path: &Path) -> Option<String> {
     let text = read_text(path, FILE_BYTES_MAX).ok()?;
     let has_shell = text.starts_with("#!") && text.lines().next()?.contains("sh");
     (has_shell || path.extension()? == "sh").then_some(text)
