@@ -193,6 +193,8 @@ impl<T: Testbed> Cluster for LiveEnvironment<'_, T> {
 #[async_trait(?Send)]
 impl<T: Testbed> hearsay_engine::Workload for LiveEnvironment<'_, T> {
     async fn prepare_clients(&self) {
+        // The cluster is ready, so no restart policy may hide an exit in a probe, the preload or the calibration.
+        self.testbed.begin_stage(Stage::BeforeFaults);
         self.testbed.prepare_clients().await;
     }
 
@@ -218,7 +220,6 @@ impl<T: Testbed> hearsay_engine::Workload for LiveEnvironment<'_, T> {
     }
 
     fn begin_load(&self) -> HarnessResult<()> {
-        self.testbed.begin_stage(Stage::BeforeFaults);
         let start = tokio::time::Instant::now().into_std();
         let (recorder, writer) = Recorder::create(&self.directory.history(), start).map_err(harness_error)?;
         self.testbed.begin_load(&recorder);

@@ -1,17 +1,19 @@
-//! Smoke-tests a subject: starts its nodes, writes and reads a value, and stops the nodes.
+//! Smoke-tests a subject: starts its nodes, writes, reads and deletes a value, and stops the nodes.
 
+use std::cell::Cell;
 use std::fmt;
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_engine::store::RunDirectory;
-use hearsay_engine::{Item, NodeRoles, ReplyError, Topic};
+use hearsay_engine::{Item, NodeRoles, ReplyError, Topic, is_unsupported};
 use hearsay_plan::Plan;
+use hearsay_plan::subject::Deletes;
 use hearsay_sandbox::disk::DiskKind;
 use hearsay_sandbox::process::log_tail;
-use hearsay_sandbox::{NodeDied, Operator, Sandbox, System};
-use hearsay_workloads::{DataType, WorkloadSpec};
+use hearsay_sandbox::{NodeDied, Operator, Sandbox, Stage, System};
+use hearsay_workloads::{Action, DataType, WorkloadSpec};
 use serde_json::Value;
 use tokio::sync::mpsc::Receiver;
 
@@ -21,6 +23,8 @@ use crate::{Answer, Cluster};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time in which the exit of a node is noticed after its client has seen the connection break.
+const EXIT_NOTICED_WITHIN: Duration = Duration::from_millis(500);
 const TEST_VALUE: u64 = 41;
 const KEY: &str = "hearsay-check";
 
@@ -99,7 +103,14 @@ async fn start_and_probe(
     let took = began.elapsed();
 
     if result.is_ok() {
+        cluster.nodes().begin_stage(Stage::BeforeFaults);
         result = test_promises(plan, others, &cluster).await;
+        // A node can exit after it has answered, or because of a request to another node.
+        if let Ok(Some(node)) = tokio::time::timeout(EXIT_NOTICED_WITHIN, died.recv()).await {
+            let mut exit = exited(&cluster, node);
+            exit.message.extend(result.err().map(|trouble| format!("; {}", trouble.message)));
+            result = Err(exit);
+        }
     }
 
     // A failed sidecar may be the reason why the node did not become ready.
@@ -198,12 +209,15 @@ async fn write_and_read(
     let nodes: Vec<NodeId> = cluster.operator.places.servers().collect();
     let request = |number| Request::probe(workload, key, number);
 
+    let lacks_operation = Cell::new(false);
     let mut ask = async |node: NodeId, request: Request| {
         let client_error = |problem: String| {
             let message = format!("the `{}` request to {node} {problem}", request.f);
             Trouble { key: "client", message, log: cluster.nodes().log_tail(node) }
         };
-        match tokio::time::timeout(RESPONSE_TIMEOUT, session.ask(node, &request)).await {
+        let answer = tokio::time::timeout(RESPONSE_TIMEOUT, session.ask(node, &request)).await;
+        lacks_operation.set(matches!(&answer, Ok(Answer::Fail(reason)) if is_unsupported(reason)));
+        match answer {
             Ok(Answer::Ok(value)) => Ok(value),
             Ok(answer) if let Some(error) = corruption(&answer) => Err(client_error(format!("returned {error}"))),
             Ok(Answer::Fail(reason)) => Err(client_error(format!("failed: {reason}"))),
@@ -274,7 +288,38 @@ async fn write_and_read(
         let message = format!("{TEST_VALUE} was written, but `read-local` returned {}", Value::from(replicas));
         return Err(Trouble { key: "client", message, log: String::new() });
     }
-    Ok(())
+
+    let declared = cluster.operator.places.subject.deletes();
+    if workload.name() != "register" || workload.load().mix.delete == 0 || declared == Some(Deletes::Unsupported) {
+        return Ok(());
+    }
+    // With siblings, a delete must remove only the result of the read that directly precedes it.
+    ask(writer, request(None)).await?;
+    let deleted = ask(writer, Request::of(Action::Delete { key: key.to_owned() }, workload)).await;
+    if lacks_operation.get() && declared.is_none() && workload.load().settings.has_optional_deletes() {
+        return Ok(());
+    }
+    deleted?;
+    wait_for_absence(writer, async || ask(writer, request(None)).await).await
+}
+
+/// Waits until a register that was deleted through a node has no value there.
+async fn wait_for_absence(node: NodeId, mut read: impl AsyncFnMut() -> Result<Value, Trouble>) -> Result<(), Trouble> {
+    let began = Instant::now();
+    loop {
+        let result = read().await?;
+        if result.is_null() || result.as_array().is_some_and(Vec::is_empty) {
+            return Ok(());
+        }
+        if began.elapsed() >= RESPONSE_TIMEOUT {
+            let message = format!(
+                "{node} acknowledged a delete, but a read then returned {result}; a client without deletes must answer \
+                 them with {{\"fail\": \"unsupported\"}}"
+            );
+            return Err(Trouble { key: "client", message, log: String::new() });
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 /// Waits until a node's view contains every other node.

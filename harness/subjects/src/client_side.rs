@@ -34,7 +34,7 @@ const SETTLED_FOR: Duration = Duration::from_secs(1);
 /// The clients of one run.
 pub struct ClientSide {
     prober: Arc<Prober>,
-    pub(crate) factory: ClientFactory,
+    factory: ClientFactory,
     inspector: Inspector,
     /// Polls the nodes for the steps, concurrently with the other polls.
     step_inspector: Inspector,
@@ -74,21 +74,10 @@ impl ClientSide {
         if self.prober.can_read(node) { self.prober.reads(node).await } else { Ok(()) }
     }
 
-    /// Prepares the clients of nodes that no request can harm.
-    pub async fn prepare_in_process(&self) {
-        self.prepare(async |nodes| {
-            self.factory.probe_deletes(self.prober.session(), nodes).await;
-        })
-        .await;
-    }
-
     /// Finds out which operations the client supports, and starts its programs.
-    pub(crate) async fn prepare(&self, probe_deletes: impl AsyncFnOnce(&[NodeId])) {
+    pub async fn prepare(&self) {
         let nodes = Vec::from_iter(self.prober.places.servers());
-        self.factory.probe_shapes(|| self.prober.probe_session(), &nodes).await;
-        if self.factory.needs_delete_probe {
-            probe_deletes(&nodes).await;
-        }
+        self.factory.probe_support(|| self.prober.probe_session(), &nodes).await;
         self.factory.start_programs(|| self.prober.session(), &nodes).await;
     }
 

@@ -27,7 +27,7 @@ use hearsay_sandbox::firewall::{Firewall, FirewallKind};
 use hearsay_sandbox::progress::Progress;
 use hearsay_sandbox::recorder::Line;
 use hearsay_sandbox::{
-    CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Operator, Sandbox, System, execute_on,
+    CommandFactory, DiskPlace, Machine, Network, NodeDied, NodePlaces, Nodes, Sandbox, System, execute_on,
 };
 use nix::sys::signal::Signal;
 use tokio::sync::mpsc;
@@ -36,11 +36,10 @@ use hearsay_engine::{CommandEnd, Copies};
 use hearsay_plan::steps;
 
 use crate::client::SubjectClient;
-use crate::client::deletes::Support;
 use crate::client_side::{ClientSide, READY_TIMEOUT};
 use crate::member_lists::MemberLists;
 use crate::node_command::{Start, start_command};
-use crate::operator::{READY_INTERVAL, SubjectOperator};
+use crate::operator::SubjectOperator;
 use crate::places::Places;
 use crate::prober::Prober;
 use crate::programs::{self, AssertionFiles, Programs};
@@ -235,39 +234,6 @@ impl Cluster {
             .sync_disks()
             .map_err(|error| ActionError(format!("could not sync the disks after the setup: {error}")))
     }
-
-    /// Probes deletes without harming the run. The probe has its own process, because a shared program
-    /// may hang. A server that exits at the unknown request is restarted.
-    async fn probe_deletes(&self, servers: &[NodeId]) {
-        let SubjectOperator { places, endpoints, log, .. } = &*self.operator;
-        let clients = clients::of(places, endpoints.clone(), log.clone());
-        let open = clients.expect("the same clients were created at the start");
-
-        let running = self.nodes.running();
-        let allow_exits = |may| {
-            for &node in &running {
-                drop(self.nodes.may_end(node, may));
-            }
-        };
-        allow_exits(true);
-        let support = self.clients.factory.probe_deletes(open(), servers).await;
-        allow_exits(false);
-
-        let exited: Vec<_> = running.iter().filter(|node| self.nodes.pid(**node).is_none()).collect();
-        for &&node in &exited {
-            if support != Some(Support::Acknowledged) {
-                self.clients.factory.disable_deletes(&format!("{node} exited after a test delete"));
-            }
-            // The run reports a node that does not come back.
-            let _ = self.nodes.start(node);
-        }
-        let deadline = Instant::now() + READY_TIMEOUT;
-        for &node in exited {
-            while self.operator.serves(node).await.is_err() && Instant::now() < deadline {
-                tokio::time::sleep(READY_INTERVAL).await;
-            }
-        }
-    }
 }
 
 /// Returns the factory for the commands that start a node for the first time, after a stop, after
@@ -338,7 +304,7 @@ impl System for Cluster {
     }
 
     async fn prepare_clients(&self) {
-        self.clients.prepare(async |nodes| self.probe_deletes(nodes).await).await;
+        self.clients.prepare().await;
     }
 
     async fn calibrate(&self, plan: &Plan, startup: Duration) -> Option<Plan> {
@@ -370,6 +336,7 @@ impl System for Cluster {
         facts.programs = self.programs.iter().flat_map(Programs::exits).collect();
         facts.driver_traffic = self.programs.as_ref().map(Programs::traffic);
         facts.assertions = self.assertions.finish();
+        facts.probed = self.operator.prober.probed_nodes();
     }
 
     async fn settle(&self) {

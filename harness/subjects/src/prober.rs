@@ -1,13 +1,14 @@
 //! Opens the sessions of a subject, and sends the reads with which Hearsay tests whether its nodes serve and agree.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_engine::{ReplyError, is_unsupported};
 use hearsay_faults::ActionError;
 use hearsay_plan::Plan;
+use hearsay_plan::subject::Ready;
 use hearsay_workloads::WorkloadSpec;
 use serde_json::Value;
 
@@ -28,11 +29,21 @@ pub(crate) struct Prober {
     pub(crate) workload: WorkloadSpec,
     pub(crate) probes: Probes,
     clients: Clients,
+    /// The nodes that a test read may have reached.
+    probed: Mutex<BTreeSet<NodeId>>,
 }
 
 impl Prober {
     pub(crate) fn new(plan: &Plan, places: Arc<Places>, clients: Clients) -> Prober {
-        Prober { places, workload: plan.workload.clone(), probes: Probes::new(plan), clients }
+        Prober { places, workload: plan.workload.clone(), probes: Probes::new(plan), clients, probed: Mutex::default() }
+    }
+
+    pub(crate) fn probed_nodes(&self) -> BTreeSet<NodeId> {
+        self.probed.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    fn note_probed(&self, node: NodeId) {
+        self.probed.lock().unwrap_or_else(PoisonError::into_inner).insert(node);
     }
 
     /// Opens a session.
@@ -55,10 +66,15 @@ impl Prober {
         let startup_time = self.places.subject.client.program().map_or(Duration::ZERO, |_| START_WITHIN);
         let mut session = self.probe_session();
         let read = Request::probe(&self.workload, PROBED_KEY, None);
-        match within(startup_time + ANSWER_WITHIN, session.ask(node, &read))
-            .await
-            .unwrap_or_else(|error| Answer::Unknown(error.0))
-        {
+        // A test read follows the node's `ready` checks. Without them, only the answer shows that the node listens.
+        if self.places.subject.for_node(node).ready != Ready::default() {
+            self.note_probed(node);
+        }
+        let answer = within(startup_time + ANSWER_WITHIN, session.ask(node, &read)).await;
+        if matches!(answer, Ok(Answer::Ok(_))) {
+            self.note_probed(node);
+        }
+        match answer.unwrap_or_else(|error| Answer::Unknown(error.0)) {
             Answer::Ok(_) => Ok(()),
             // The node serves reads, and the session has kept the reply as evidence.
             answer if corruption(&answer).is_some() => Ok(()),

@@ -10,6 +10,7 @@ use rand::{Rng, RngExt};
 
 use crate::bug::{Bug, BugChoice};
 use crate::design::Design;
+use crate::mishandling::Mishandling;
 
 /// The number of designs from which one that suits the bug is chosen.
 const DESIGNS_MAX: usize = 10_000;
@@ -29,6 +30,8 @@ pub struct Case {
     pub machine: MachineBehavior,
     /// The bug, unless the store is correct.
     pub bug: Option<Bug>,
+    /// The optional operation that the store lacks or breaks.
+    pub mishandling: Option<Mishandling>,
 }
 
 /// The speed of a store.
@@ -99,6 +102,7 @@ impl Default for Case {
             keys: 100,
             machine: MachineBehavior::default(),
             bug: None,
+            mishandling: None,
         }
     }
 }
@@ -136,7 +140,8 @@ impl Case {
         let stalls = random.random_ratio(1, 4).then_some(stalls);
 
         let machine = MachineBehavior { stalls, ..MachineBehavior::default() };
-        Case { seed, design: design.expect("every bug applies to some design"), timing, keys, machine, bug }
+        let design = design.expect("every bug applies to some design");
+        Case { seed, design, timing, keys, machine, bug, mishandling: None }
     }
 
     /// Returns the correct case of a seed, with one of the designs that the generated scenarios assume.

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use crate::bug::Bug;
 use crate::case::{Case, Timing};
 use crate::design::Coordination;
+use crate::mishandling::Mishandling;
 use crate::store::{Key, Reception, SharedStore, Store, TICK, Token, Write, is_write};
 
 /// The time after which the driver gives up on a node that does not respond.
@@ -25,6 +26,7 @@ const POLL_WAIT_MIN: Duration = Duration::from_millis(20);
 pub(crate) struct Driver {
     store: SharedStore,
     timing: Timing,
+    mishandling: Option<Mishandling>,
     has_tokens: bool,
     /// The versions of each key that the session has read or written.
     tokens: BTreeMap<(Key, Option<NodeId>), Token>,
@@ -39,6 +41,7 @@ impl Driver {
         Driver {
             store,
             timing: case.timing,
+            mishandling: case.mishandling,
             has_tokens: case.design.coordination == Coordination::Leaderless && !case.design.needs_operator,
             tokens: BTreeMap::new(),
             newest: BTreeMap::new(),
@@ -119,7 +122,13 @@ impl Driver {
 
 impl Session for Driver {
     fn ask<'a>(&'a mut self, node: NodeId, request: &'a Request) -> BoxFuture<'a, Answer> {
-        self.send(node, request).boxed()
+        let Some(mishandling) = self.mishandling else { return self.send(node, request).boxed() };
+        Box::pin(async move {
+            match mishandling.apply(request).await {
+                Ok(request) => self.send(node, &request).await,
+                Err(answer) => answer,
+            }
+        })
     }
 
     /// Hearsay kills a client program that it abandons, which ends the session.

@@ -40,7 +40,7 @@ impl Testbed for Machine {
     }
 
     async fn prepare_clients(&self) {
-        self.clients.prepare_in_process().await;
+        self.clients.prepare().await;
     }
 
     async fn calibrate(&self, plan: &Plan, startup: Duration) -> Option<Plan> {

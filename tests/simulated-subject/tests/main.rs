@@ -7,6 +7,7 @@ mod final_reads;
 mod lasting;
 mod nemesis;
 mod onsets;
+mod optional_operations;
 mod recovery;
 mod repairs;
 mod standard;

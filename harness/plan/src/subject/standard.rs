@@ -127,6 +127,9 @@ fn load(subject: &Subject, workload: &str, needs: Needs) -> String {
             format!("{RETIRING_KEYS}, mix: {{read: 70, write: 20, delete: 10}}, deletes: if-supported")
         }
         "register" if needs.sessions => format!("{RETIRING_KEYS}, mix: {{read: 75, write: 25}}"),
+        "register" if subject.deletes() == Some(Deletes::Permanent) => {
+            "keys: 5, clients: 6, rate: 100, mix: {read: 50, write: 40, delete: 10}".to_owned()
+        }
         // A page is shorter than most scans, and many rows are deleted.
         "scan" => {
             let deletes = if subject.deletes() == Some(Deletes::Unsupported) { 0 } else { 20 };

@@ -10,17 +10,16 @@ use hearsay_core::NodeId;
 use hearsay_engine::client::{ClientSettings, Next, Schedule};
 use hearsay_engine::load::Load;
 use hearsay_engine::recovery_limit;
-use hearsay_plan::subject::{Client, TransactionShapes};
+use hearsay_plan::subject::{Client, Deletes, TransactionShapes};
 use hearsay_plan::{Plan, PlannedOperation};
 use hearsay_sandbox::recorder::Line;
 use hearsay_workloads::{Action, DataType, WorkloadSpec};
 
-use super::deletes;
 use super::log::{FinalPoller, LogSession, Logs};
 use super::padding::padded;
 use super::planned::{Adjustments, ExtraTime, PlannedClient, STARTUP_TIME};
 use super::results::ResultRules;
-use super::shapes::needs_single_appends;
+use super::support::SupportProbe;
 use crate::clients::Session;
 use crate::request::Request;
 
@@ -44,13 +43,12 @@ pub(crate) struct ClientFactory {
     rules: ResultRules,
     extra_time: ExtraTime,
     /// Whether the client is a program that does not declare the transactions that it supports.
-    needs_probe: bool,
+    needs_shape_probe: bool,
     uses_single_appends: AtomicBool,
-    pub(crate) needs_delete_probe: bool,
-    /// The time that the cluster gets to accept the write of that probe.
+    /// Whether the plan has optional deletes, and the client is a program that does not declare them.
+    needs_delete_probe: bool,
+    /// The time that the cluster gets to accept the write of a probe.
     writable_within: Duration,
-    /// Whether the run sends `read-local`.
-    reads_replicas: bool,
     /// The reason why reads replace the planned deletes.
     delete_obstacle: OnceLock<String>,
     /// The client programs that were started before the workload and have no client yet.
@@ -69,6 +67,12 @@ impl ClientFactory {
         let process_holds_session = has_process_per_client
             && plan.subject.as_ref().is_some_and(|subject| subject.session_scope().is_none())
             && plan.expect.keys().any(|model| hearsay_checkers::depends_on_sessions(model));
+        let load = plan.workload.load();
+        let has_optional_deletes = load.mix.delete > 0 && load.settings.has_optional_deletes() && plan.runs_workload();
+        let deletes = plan.subject.as_ref().and_then(|subject| subject.deletes());
+        let is_program = matches!(client, Some(Client::Program { .. }));
+        let declared_obstacle = (has_optional_deletes && deletes == Some(Deletes::Unsupported))
+            .then(|| "the subject has `deletes: unsupported`".to_owned());
 
         ClientFactory {
             workload: Arc::new(plan.workload.clone()),
@@ -82,30 +86,27 @@ impl ClientFactory {
                 startup: if has_process_per_client { STARTUP_TIME } else { Duration::ZERO },
                 late_response: if process_holds_session { LATE_RESPONSE_TIME } else { Duration::ZERO },
             },
-            needs_probe: program.is_some() && declared.is_none(),
+            needs_shape_probe: program.is_some() && declared.is_none(),
             uses_single_appends: AtomicBool::new(declared == Some(TransactionShapes::SingleAppend)),
-            needs_delete_probe: deletes::needs_probe(plan),
+            needs_delete_probe: has_optional_deletes && is_program && deletes.is_none(),
             writable_within: recovery_limit(plan, Duration::ZERO),
-            reads_replicas: plan.expect.contains_key("convergence"),
-            delete_obstacle: deletes::declared_obstacle(plan).map(OnceLock::from).unwrap_or_default(),
+            delete_obstacle: declared_obstacle.map(OnceLock::from).unwrap_or_default(),
             started_programs: Mutex::default(),
         }
     }
 
-    /// Falls back to single-append transactions if the client program refuses other shapes.
-    pub(crate) async fn probe_shapes(&self, open: impl FnOnce() -> Box<dyn Session>, nodes: &[NodeId]) {
-        if self.needs_probe {
-            let is_limited = needs_single_appends(open().as_mut(), nodes, &self.workload).await;
-            self.uses_single_appends.store(is_limited, Ordering::Relaxed);
+    /// Falls back to single-append transactions, or replaces the planned deletes with reads, if the client program
+    /// answers `unsupported`.
+    pub(crate) async fn probe_support(&self, open: impl Fn() -> Box<dyn Session>, nodes: &[NodeId]) {
+        let probe = || SupportProbe::new(open(), nodes, &self.workload, self.writable_within);
+        if self.needs_shape_probe {
+            self.uses_single_appends.store(probe().needs_single_appends().await, Ordering::Relaxed);
         }
-    }
-
-    /// Replaces the planned deletes with reads if the client program cannot delete.
-    pub(crate) async fn probe_deletes(&self, session: Box<dyn Session>, nodes: &[NodeId]) -> Option<deletes::Support> {
-        let mut session = padded(session, self.workload.load().value_bytes);
-        let support =
-            deletes::probe(session.as_mut(), nodes, &self.workload, self.reads_replicas, self.writable_within).await;
-        support.inspect_err(|reason| self.disable_deletes(reason)).ok()
+        if self.needs_delete_probe
+            && let Some(answer) = probe().refusal_of_deletes().await
+        {
+            self.delete_obstacle.get_or_init(|| format!("the client answered a test delete with \"{answer}\""));
+        }
     }
 
     /// Starts the program of each session with a test read, if clients have several sessions. Otherwise a slow
@@ -134,10 +135,6 @@ impl ClientFactory {
 
     pub(crate) fn take_started_program(&self) -> Option<Box<dyn Session>> {
         self.started_programs.lock().unwrap_or_else(PoisonError::into_inner).pop()
-    }
-
-    pub(crate) fn disable_deletes(&self, reason: &str) {
-        self.delete_obstacle.get_or_init(|| reason.to_owned());
     }
 
     /// Returns a note for the report if the clients omit the planned deletes.

@@ -1,7 +1,6 @@
 //! The clients of a run on a subject. They turn planned operations into requests to a
 //! [`Session`](crate::Session), and the answers into history records.
 
-pub(crate) mod deletes;
 mod factory;
 mod log;
 pub(crate) mod padding;
@@ -9,7 +8,7 @@ mod planned;
 pub(crate) mod preload;
 mod probes;
 mod results;
-mod shapes;
+mod support;
 
 pub(crate) use factory::ClientFactory;
 pub use factory::SubjectClient;

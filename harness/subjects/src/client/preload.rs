@@ -55,7 +55,7 @@ impl<'a> SubjectPreloadClient<'a> {
         let is_register = plan.workload.name() == "register";
         let local_read = match subject.client.built_in() {
             Some("etcd") if !Preload::follows(&plan.workload) => LocalRead::LevelOne,
-            None if is_register && plan.expect.contains_key("convergence") => LocalRead::Operation,
+            None if is_register && plan.has_local_reads() => LocalRead::Operation,
             _ => LocalRead::Unavailable,
         };
         let has_deletes = is_register && plan.workload.load().mix.delete > 0 && sends_deletes;

@@ -2,10 +2,9 @@
 
 use hearsay_tests::{ProcessOutput, TestDirectory, require};
 
-/// A client that stores each register in a file. Its arguments are its reaction to a delete or an unknown
-/// operation, and its `version`.
+/// A client that stores each register in a file. Its arguments are its reaction to a delete, and its `version`.
 const CLIENT: &str = r#"
-import json, os, sys, time
+import json, os, sys
 for line in sys.stdin:
     request = json.loads(line)
     path, op = "register-" + request["key"], request["op"] if request["op"] in ("read", "write") else sys.argv[1]
@@ -16,24 +15,19 @@ for line in sys.stdin:
     elif op == "read":
         text = open(path).read() if os.path.exists(path) else ""
         answer["ok"] = int(text) if text.isdigit() else text or None
-    elif op == "accept-all" or (op.startswith("lose") and request["op"] == "delete"):
-        pass
-    elif op == "hang":
-        time.sleep(600)  # // the case itself
     elif op == "exit":
         sys.exit(1)
-    else:
-        answer = {"fail": "unknown operation"}
-        if op.endswith("kill-server") and os.path.exists("alive"):
-            os.remove("alive")
-            time.sleep(1)  # // the case itself
+    elif op != "lose":
+        answer = {"fail": op}
+        if op == "kill-server" and os.path.exists("alive") and not os.path.exists("killed"):
+            os.rename("alive", "killed")
     print(json.dumps({"id": request["id"], **answer}), flush=True)
 "#;
 
-fn run(arguments: &str, subject_keys: &str) -> ProcessOutput {
+fn place(arguments: &str, subject_keys: &str) -> TestDirectory {
     let place = TestDirectory::new();
     place.file("client.py", CLIENT);
-    let start = "start: [sh, -c, 'touch alive; while test -e alive; do sleep 0.1; done; exit 1']";
+    let start = "start: [sh, -c, 'touch alive; while test -e alive; do sleep 0.1; done; echo cannot delete; exit 1']";
     let client = format!("client: {{program: [python3, client.py, {arguments}], shared: true}}");
     place.file("subject.yaml", &format!("subject: files\nnodes: 1\n{start}\n{client}\n{subject_keys}\n"));
     place.file(
@@ -42,33 +36,72 @@ fn run(arguments: &str, subject_keys: &str) -> ProcessOutput {
          workload: {register: {keys: 2, clients: 2, mix: {read: 2, write: 1, delete: 1}, deletes: if-supported}}\n\
          expect: {linearizable: holds, read-your-writes: holds}\n",
     );
-    place.run(&["run", "campaign.yaml", "--seed", "1"])
+    place
+}
+
+fn run(arguments: &str, subject_keys: &str) -> ProcessOutput {
+    place(arguments, subject_keys).run(&["run", "campaign.yaml", "--seed", "1"])
 }
 
 #[test]
-fn a_client_that_cannot_delete_passes_with_a_note() {
+fn only_the_answer_unsupported_turns_deletes_off() {
     require!(python);
 
-    for reaction in ["erase", "fail", "exit", "hang", "read", "write", "accept-all", "kill-server"] {
+    for (reaction, code) in [("erase", 0), ("unsupported", 0), ("exit", 2), ("lose", 1)] {
         let output = run(&format!("{reaction}, '7'"), "");
-        output.expect_code(0);
-        assert_eq!(
-            output.details.contains("Not tested: deletes"),
-            reaction != "erase",
-            "{reaction}: {}",
-            output.stdout
-        );
+        output.expect_code(code);
+        let is_off = output.details.contains("Not tested: deletes");
+        assert_eq!(is_off, reaction == "unsupported", "{reaction}: {}", output.stdout);
     }
 }
 
 #[test]
-fn a_delete_that_is_implemented_but_has_no_effect_is_a_violation() {
+fn an_exit_at_the_test_delete_is_a_violation_even_with_a_restart_policy() {
     require!(python);
 
-    run("lose, 'null'", "").expect_code(1);
-    let output = run("lose-and-kill-server, 'null'", "");
-    output.expect_code(1);
-    assert!(!output.details.contains("Not tested: deletes"), "{}", output.stdout);
+    for keys in ["", "restart: on-failure"] {
+        run("kill-server, 'null'", keys).expect_code(1).expect_output("cannot delete");
+    }
+}
+
+#[test]
+fn the_check_of_a_subject_tries_the_deletes_of_its_standard_campaign() {
+    require!(python);
+
+    let keys = "promises: {register: linearizable}\ndeletes: permanent\nrestart: on-failure";
+    let check = |reaction: &str| place(&format!("{reaction}, 'null'"), keys).run_line("subject check subject.yaml");
+    check("erase").expect_code(0);
+    check("broken").expect_code(1).expect_output("the `delete` request");
+}
+
+#[test]
+fn a_crash_at_the_first_read_is_a_violation_and_one_before_it_is_a_failed_start() {
+    require!(python);
+
+    let server = r#"
+import os, socket, sys
+assert sys.argv[1] == "starts"
+listener = socket.create_server(("", 7000))
+while not listener.accept()[0].recv(1):
+    pass
+os.abort()
+"#;
+    let client = r#"
+import json, socket, sys
+for line in sys.stdin:
+    with socket.create_connection((json.loads(line)["address"], 7000)) as connection:
+        connection.send(b"r")
+        connection.recv(1)
+    print(json.dumps({"fail": "no reply"}), flush=True)
+"#;
+    for (mode, code) in [("starts", 1), ("fails", 70)] {
+        let place = TestDirectory::new();
+        place.file("server.py", server);
+        place.file("client.py", client);
+        let keys = "nodes: 1\nready: {tcp: '{address}:7000'}\nclient: {program: [python3, client.py]}";
+        place.file("subject.yaml", &format!("subject: aborts\nstart: [python3, server.py, {mode}]\n{keys}\n"));
+        place.run_line("run subject.yaml --seed 1").expect_code(code);
+    }
 }
 
 #[test]

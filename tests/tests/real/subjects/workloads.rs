@@ -29,10 +29,17 @@ fn a_client_without_a_declaration_gets_every_shape() {
 fn a_limited_client_gets_single_appends_and_the_report_says_so() {
     require!(python);
 
-    for (mode, keys) in [("refuses", ""), ("exits", ""), ("drops", "transactions: single-append")] {
+    for (mode, keys) in [("refuses", ""), ("drops", "transactions: single-append")] {
         let output = run(mode, keys, "list-append: {}");
         output.expect_code(0).expect_output("at most one append").expect_output("Not tested: ");
     }
+}
+
+#[test]
+fn a_shape_that_always_fails_prevents_a_pass() {
+    require!(python);
+
+    run("fails", "", "list-append: {}").expect_code(2).expect_output("no transaction that has several writes");
 }
 
 #[test]

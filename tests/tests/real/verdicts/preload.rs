@@ -77,21 +77,13 @@ fn a_fault_interrupts_a_node_that_refuses_requests_during_its_refill() {
 }
 
 #[test]
-fn a_client_that_does_not_store_the_keys_is_not_blamed_on_the_system() {
+fn a_store_that_acknowledges_and_drops_keys_has_lost_them() {
     require!(python);
 
-    let output = store("forgets", "", WIPE).run_line("run campaign.yaml --seed 1");
-    output.expect_code(70).expect_output("no read returned a written value");
-}
-
-#[test]
-fn a_store_that_acknowledges_and_drops_most_keys_has_lost_them() {
-    require!(python);
-
-    store("fills-up", "changes: 0", WIPE)
-        .run_line("run campaign.yaml --seed 1")
-        .expect_code(1)
-        .expect_output("Lost keys");
+    for flaw in ["forgets", "fills-up"] {
+        let output = store(flaw, "changes: 0", WIPE).run_line("run campaign.yaml --seed 1");
+        output.expect_code(1).expect_output("Lost keys");
+    }
 }
 
 #[test]

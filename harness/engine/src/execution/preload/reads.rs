@@ -9,7 +9,6 @@ use hearsay_core::ring::Ring;
 use hearsay_core::{Key, LocalEntry, NodeId};
 use hearsay_plan::{Preload, topology_at_end};
 
-use super::writes::FillError;
 use super::{Preloader, Survey};
 use crate::execution::probe::convergence::siblings;
 use crate::execution::{Access, CallError, Deadline, Pauses, PreloadClient, ScanError, number_in};
@@ -40,8 +39,8 @@ impl Preloader<'_> {
         self.facts().check = Some(check);
     }
 
-    /// Waits until the nodes of a subject have the written keys. Fails if no answer was right.
-    pub(super) async fn await_replication(&self) -> Result<(), FillError> {
+    /// Waits until the nodes of a subject have the written keys. The final check reports those that never arrive.
+    pub(super) async fn await_replication(&self) {
         let count = self.data.borrow().keys;
         // An eventually consistent system replicates in any order, and a fault must not destroy a key's only copy.
         let mut keys = if self.is_eventual() && self.reads_locally() {
@@ -50,14 +49,7 @@ impl Preloader<'_> {
             self.data.borrow().scattered("preload-written", SPOT_CHECK_KEYS)
         };
         keys.extend(count.saturating_sub(self.concurrency() as u32)..count);
-        let survey = self.read_until_right(&self.servers(), sorted(keys)).await;
-        let has_right = |survey: &Survey| survey.answers.iter().any(|answers| answers.has_right);
-        // One right answer shows that the client works. The final check then reports the other keys as lost.
-        if has_right(&survey) || has_right(&self.read_round(&self.servers(), &self.checked_keys()).await) {
-            return Ok(());
-        }
-        let examples = survey.check.findings.into_values().flat_map(|findings| findings.examples);
-        Err(FillError::Unreadable(examples.chain(survey.check.silent.into_values()).next().unwrap_or_default()))
+        self.read_until_right(&self.servers(), sorted(keys)).await;
     }
 
     /// Returns whether a subject's replicas can be read without causing a repair.

@@ -56,6 +56,9 @@ const FILE: &str = "facts.json";
 pub struct Facts {
     /// The unexpected exits in the order in which they were noticed, whoever is to blame.
     pub exits: Vec<Exit>,
+    /// The nodes of a subject that had started to listen, and to which Hearsay then sent a test read.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub probed: BTreeSet<NodeId>,
     /// The failures of the harness that can have harmed the nodes.
     pub incidents: Vec<Incident>,
     /// The ids of the faults that waited for an event that did not occur.

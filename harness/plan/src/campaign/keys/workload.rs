@@ -117,7 +117,8 @@ pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![
         "With `cluster.sloppy`, how many of the replicas that acknowledge a write must be primary replicas (PW)."),
     COLD_KEYS,
     key!("deletes", Shape::Word(&["required", "if-supported"]), unset "`required`",
-        "With `if-supported`, reads replace the deletes in `mix` if the subject cannot delete, and the report says so."),
+        "With `if-supported`, reads replace the deletes in `mix` if the subject or its client declares them \
+         `unsupported`, and the report says so."),
     MAX_STALENESS,
     MAX_STALE_READS,
     SUCCESS_IN_FAULTS,
