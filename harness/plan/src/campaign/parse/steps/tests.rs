@@ -230,7 +230,8 @@ fn a_result_that_the_operation_cannot_have_is_refused() {
             "txn: {ops: [[r, x], [append, y, 1]], returns: ?}",
             ETCD,
             "[[r, x, null], [append, y, 1]]; [[r, x, [1, 2]], [append, y, 1]]",
-            "null; [[r, x, []]]; [[r, x, 1], [append, y, 1]]; [[r, y, []], [append, y, 1]]; [[r, x, []], [append, y, 2]]",
+            "null; [[r, x, []]]; [[r, x, 1], [append, y, 1]]; [[r, y, []], [append, y, 1]]; \
+             [[r, x, []], [append, y, 2]]",
         ),
         ("dequeue: {key: x, returns: ?}", "subject: redis-sentinel", "null; 1", "[]; [1]"),
         ("watch: {key: x, returns: ?}", ETCD, "[]; [1, null]", "1; {x: 1}; [a]"),
