@@ -82,7 +82,7 @@ pub use subject_faults::NODE_PORT;
 pub use swarm::make_swarm_plan;
 pub use trials::{PromiseTrial, scenario_trials};
 pub use triggers::Wait;
-pub use types::{ExemptKeys, InvalidOperation, NotSimulated, Plan, PlannedFault, PlannedOperation};
+pub use types::{InvalidOperation, NotSimulated, Plan, PlannedFault, PlannedOperation};
 pub use zones::{Zone, Zones};
 
 /// The steps of scenarios.

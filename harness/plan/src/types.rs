@@ -22,9 +22,6 @@ use crate::subject::Levels;
 use hearsay_faults::nodes::parse_number;
 use hearsay_faults::{Fault, RingChange, Trigger};
 
-/// For each model, the keys that it does not cover.
-pub type ExemptKeys = BTreeMap<String, BTreeSet<String>>;
-
 /// A complete description of a run, including every operation and fault.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -71,7 +68,7 @@ pub struct Plan {
     pub secondary_models: BTreeSet<String>,
     /// The keys of a scenario that a promise does not cover, because they belong to a command or to a weaker level.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub exempt_keys: ExemptKeys,
+    pub exempt_keys: crate::script::ExemptKeys,
     /// Whether a subject can pass without final reads of every key, and without opportunities for anomalies. Only the
     /// migration of a stored plan sets this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -10,8 +10,9 @@ use hearsay_workloads::Level;
 use serde_json::Value;
 
 use crate::Answer;
+use crate::client::START_WITHIN;
 use crate::inspect::Inspector;
-use crate::prober::{Prober, START_WITHIN};
+use crate::prober::Prober;
 use crate::request::Request;
 
 impl Inspector {

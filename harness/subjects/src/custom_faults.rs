@@ -14,10 +14,10 @@ use hearsay_faults::Step;
 use hearsay_plan::subject::{CustomFault, IN_IMAGE, RunOn};
 
 use crate::group::Group;
+use crate::launch_errors::reported_launch_error;
 use crate::node_command::node_command;
 use crate::operator::SubjectOperator;
 use crate::output::Output;
-use crate::programs::reported_launch_error;
 
 /// The number of final characters of the output that the evidence of a success quotes.
 pub(crate) const SUCCESS_CHARACTERS_MAX: usize = 100;

@@ -29,6 +29,7 @@ mod inspect;
 mod installed;
 mod latency;
 mod latest;
+mod launch_errors;
 mod leader;
 mod maelstrom;
 mod member_lists;

@@ -22,11 +22,12 @@ use serde_json::Value;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
+use crate::client::START_WITHIN;
 use crate::group::Group;
 use crate::http::Http;
 use crate::node_command::helper_command;
 use crate::places::Places;
-use crate::prober::{ANSWER_WITHIN, Prober, START_WITHIN, within};
+use crate::prober::{ANSWER_WITHIN, Prober, within};
 use crate::request::Request;
 use crate::shared_check::SharedCheck;
 use crate::versions::KnownVersions;

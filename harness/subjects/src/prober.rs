@@ -12,7 +12,7 @@ use hearsay_plan::subject::Ready;
 use hearsay_workloads::WorkloadSpec;
 use serde_json::Value;
 
-use crate::client::Probes;
+use crate::client::{Probes, START_WITHIN};
 use crate::clients::{Clients, Session};
 use crate::places::Places;
 use crate::replies::corruption;
@@ -20,8 +20,6 @@ use crate::request::{Answer, PROBED_KEY, Request};
 
 /// The timeout of a readiness check.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(2);
-/// The extra time allowed if a program must start first, possibly with its own runtime.
-pub(crate) const START_WITHIN: Duration = Duration::from_secs(5);
 
 /// The source of the sessions of a run.
 pub(crate) struct Prober {

@@ -1,6 +1,6 @@
 //! The model `recovery`, and the waits that collect its evidence.
 
-use hearsay_engine::exit::Outcome::{AsExpected, NotConverged, Unknown};
+use hearsay_engine::exit::Outcome::{AsExpected, NotConverged};
 use hearsay_simulated_subject::{Bug, Case, Design, Run, Timing};
 
 use crate::cases::{Expect, milliseconds, run, seconds, with_bug, with_timing};

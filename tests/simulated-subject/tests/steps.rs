@@ -22,7 +22,8 @@ fn a_delete_during_a_partition_must_reach_every_replica() {
 
 #[test]
 fn a_promise_stays_unless_expect_waives_it() {
-    let steps = "steps: [write: x, wait: converged, partition: n1, delete: {key: x, via: n2}, wait: 1s, heal]";
+    let steps = "steps: [write: x, wait: converged, partition: n1, delete: {key: x, via: n2}, \
+                 read: {key: x, via: n2, returns: null}, wait: 1s, heal]";
     let broken = with_bug(Bug::SyncSkipsTombstones, Case::default());
     let with = |expect: &str| format!("{steps}\nphases: {{converge_within: 3s}}\nexpect: {{{expect}}}");
     run(&Case::default(), &with("recovery: any")).expect(Outcome::AsExpected);

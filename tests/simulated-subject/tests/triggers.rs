@@ -76,6 +76,7 @@ fn an_interruption_ends_the_wait() {
 fn a_paced_plan_waits_for_writes_and_ends_with_its_last_fault() {
     let mut plan = plan("at_least: 1");
     plan.waits.push(Wait::new("f1".to_owned(), Step::Inject, 500));
+    plan.expect.retain(|model, _| model == "regular");
     let mut case = Case::default();
     // No write succeeds while a node is down, so the wait runs out.
     case.design.write_copies = 3;

@@ -89,7 +89,7 @@ pub struct Script {
     pub(crate) spares: u16,
     /// The ID of the fault that is never healed.
     pub(crate) lasting_fault: Option<String>,
-    pub(crate) exempt_keys: crate::ExemptKeys,
+    pub(crate) exempt_keys: crate::script::ExemptKeys,
 }
 
 /// The fault of a step.

@@ -6,7 +6,7 @@
 
 pub(crate) mod verbs;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 
@@ -41,6 +41,9 @@ pub const PRELOADED: &str = "preloaded";
 /// The nominal duration of a step that injects or heals a fault. A node that joins takes requests by then.
 pub(crate) const FAULT_STEP_MS: u64 = 1_000;
 const OTHER_STEP_MS: u64 = 10;
+
+/// For each model, the keys of a scenario that it does not cover.
+pub type ExemptKeys = BTreeMap<String, BTreeSet<String>>;
 
 /// One step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -13,3 +13,6 @@ mod support;
 pub(crate) use factory::ClientFactory;
 pub use factory::SubjectClient;
 pub(crate) use probes::Probes;
+
+/// The extra time allowed if a program must start first, possibly with its own runtime.
+pub(crate) const START_WITHIN: std::time::Duration = std::time::Duration::from_secs(5);

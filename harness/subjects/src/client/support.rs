@@ -11,9 +11,9 @@ use hearsay_workloads::{Action, WorkloadSpec};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use super::START_WITHIN;
 use crate::Answer;
 use crate::clients::Session;
-use crate::prober::START_WITHIN;
 use crate::replies::excerpt;
 use crate::request::Request;
 

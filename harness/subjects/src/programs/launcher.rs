@@ -14,10 +14,11 @@ use nix::sys::prctl::set_child_subreaper;
 use tokio::sync::watch;
 
 use super::AssertionFiles;
-use super::launch_errors::{reported_launch_error, silenced_launch_error};
 use super::process::{Order, supervise};
 use super::runners::{Collector, Directories, Ended, without_colors};
+use super::silenced_errors::silenced_launch_error;
 use super::traffic::TrafficLog;
+use crate::launch_errors::reported_launch_error;
 use crate::node_command::helper_command;
 use crate::operator::{READY_INTERVAL, SubjectOperator};
 use crate::output::Output;

@@ -15,9 +15,10 @@ use hearsay_plan::steps::Command;
 use hearsay_plan::subject::{IN_IMAGE, RunOn};
 use hearsay_workloads::ResultSource;
 
-use super::launch_errors::{reported_launch_error, silenced_launch_error};
 use super::runners::{Collector, Directories, Ended, install_hooks, without_colors};
+use super::silenced_errors::silenced_launch_error;
 use crate::custom_faults::{FAILURE_CHARACTERS_MAX, SUCCESS_CHARACTERS_MAX, quote};
+use crate::launch_errors::reported_launch_error;
 use crate::operator::SubjectOperator;
 use crate::output::Output;
 

@@ -9,7 +9,6 @@ mod header;
 mod heals;
 mod nodes;
 mod operations;
-mod promises;
 #[cfg(test)]
 mod tests;
 mod waits;
@@ -24,7 +23,6 @@ use hearsay_faults::{FAULT_KINDS, key};
 
 pub(in crate::campaign) use self::header::with_implied_workload;
 pub(super) use self::header::{check_other_sections, read_phases};
-pub(super) use self::promises::scenario_promises;
 use crate::campaign::types::{Campaign, Script, ScriptedFault};
 use crate::script::{Condition, NodeChoice, STEPS, STEPS_MAX, Step, Task, verbs};
 use crate::targets::Cluster;

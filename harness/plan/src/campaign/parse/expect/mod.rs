@@ -2,20 +2,22 @@
 //!
 //! Invariant: `expect` changes only the models that it names.
 
+mod scenario;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::ClusterConfig;
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
 use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, RECOVERY, RESTARTS, STALENESS, WorkloadSpec};
 
-use super::steps::scenario_promises;
+use self::scenario::scenario_promises;
 use super::subject::{requires_own_node, subject_expectations};
 use crate::campaign::expectations::{ALL_GUARANTEES, all_guarantees, expected_in_zones};
 use crate::campaign::types::{FaultSchedule, Phases};
 use crate::preload::PRELOAD;
-use crate::script::{STEPS, Step, Task};
+use crate::script::{ExemptKeys, STEPS, Step, Task};
 use crate::subject::Subject;
-use crate::{ExemptKeys, FORBIDDEN_LOGS, Zones};
+use crate::{FORBIDDEN_LOGS, Zones};
 
 type Verdicts = BTreeMap<String, Expectation>;
 
@@ -122,7 +124,7 @@ fn reported_models(fields: &Fields<'_>, workload: &WorkloadSpec, reader: &mut Re
 
 /// Returns the promises of a subject for the workload. Their absence is an error unless the campaign
 /// `checks_something` else.
-pub(super) fn promises(
+fn promises(
     fields: &Fields<'_>,
     workload: &WorkloadSpec,
     subject: &Subject,

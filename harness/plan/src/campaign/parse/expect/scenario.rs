@@ -5,24 +5,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_faults::reading::{Fields, Mistake, Reader};
 use hearsay_workloads::{Expectation, Level, WorkloadSpec};
 
-use super::super::expect::promises;
+use super::promises;
+use crate::Subject;
 use crate::preload::PRELOAD;
-use crate::script::{Operation, STEPS, Step, Task, starts_workload, verbs};
+use crate::script::{ExemptKeys, Operation, STEPS, Step, Task, starts_workload, verbs};
 use crate::subject::Direction;
-use crate::{ExemptKeys, Subject};
 
 /// The replicas must agree in the end, whatever the levels of the operations.
 const AT_EVERY_LEVEL: [&str; 2] = ["convergence", "eventual"];
 
 /// The default expectations of a scenario on a subject.
 #[derive(Default)]
-pub(in crate::campaign::parse) struct Promised {
-    pub(in crate::campaign::parse) expect: BTreeMap<String, Expectation>,
-    pub(in crate::campaign::parse) exempt_keys: ExemptKeys,
+pub(super) struct Promised {
+    pub(super) expect: BTreeMap<String, Expectation>,
+    pub(super) exempt_keys: ExemptKeys,
 }
 
 /// Returns the promises that `named` does not change, without those that cover no operation of the scenario.
-pub(in crate::campaign::parse) fn scenario_promises(
+pub(super) fn scenario_promises(
     fields: &Fields<'_>,
     steps: &[Step],
     workload: &WorkloadSpec,
