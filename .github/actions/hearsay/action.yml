@@ -18,6 +18,7 @@ inputs:
     description: >-
       The path of a file that records known findings, such as `known.json`. The action passes it to
       `hearsay` as `--known` and stores it in the GitHub Actions cache between runs of the job.
+      Each job of a matrix has its own findings.
     required: false
     default: ""
 runs:
@@ -82,13 +83,27 @@ runs:
         if [ "${RUNNER_ENVIRONMENT:-}" = github-hosted ] && sudo -n sysctl -w "$setting=0"; then exit 0; fi
         echo "::warning::AppArmor restricts user namespaces on this runner, so Hearsay may be unable to run real" \
           "processes. Simulations are not affected. To lift the restriction, run: sudo sysctl -w $setting=0"
+    - name: Compute the key of the known findings
+      if: inputs.known != ''
+      id: known
+      shell: bash
+      env:
+        KNOWN: ${{ inputs.known }}
+        MATRIX: ${{ toJSON(matrix) }}
+      # The jobs of a matrix have the same name, and so can the jobs of two workflows. An entry of the cache cannot
+      # change, so each use of the action saves a new one, and restores the newest.
+      run: |
+        hash=$(printf '%s\0' "$GITHUB_WORKFLOW" "$GITHUB_JOB" "$MATRIX" "$KNOWN" | sha256sum)
+        prefix=hearsay-known-${hash%% *}-
+        echo "prefix=$prefix" >> "$GITHUB_OUTPUT"
+        echo "key=$prefix$GITHUB_RUN_ID-$GITHUB_RUN_ATTEMPT-$(date +%s%N)" >> "$GITHUB_OUTPUT"
     - name: Restore the known findings
       if: inputs.known != ''
       uses: actions/cache/restore@v6
       with:
         path: ${{ inputs.known }}
-        key: hearsay-known-${{ github.job }}-${{ github.run_id }}-${{ github.run_attempt }}
-        restore-keys: hearsay-known-${{ github.job }}-
+        key: ${{ steps.known.outputs.key }}
+        restore-keys: ${{ steps.known.outputs.prefix }}
     - name: Run hearsay
       if: inputs.arguments != ''
       shell: bash
@@ -101,8 +116,8 @@ runs:
         exec hearsay ${ARGUMENTS//$'\n'/ } ${KNOWN:+--known "$KNOWN"}
     - name: Save the known findings
       # A new finding fails the previous step, and must still be saved.
-      if: always() && inputs.known != ''
+      if: always() && steps.known.outcome == 'success'
       uses: actions/cache/save@v6
       with:
         path: ${{ inputs.known }}
-        key: hearsay-known-${{ github.job }}-${{ github.run_id }}-${{ github.run_attempt }}
+        key: ${{ steps.known.outputs.key }}
