@@ -125,7 +125,7 @@ version:
   - sh
   - "{home}"
 requires:
-  - [java, -version]
+  - [sh, -c, 'exec "${JAVA_HOME:+$JAVA_HOME/bin/}java" -version']
   - [python3, -c, "import cassandra.cluster"]
   - [sh, -c, 'ls "${1:-${CASSANDRA_HOME:-/usr/share/cassandra}}"/lib/jamm-*.jar', sh, "{home}"]
-install: pip install cassandra-driver, and set CASSANDRA_HOME to an installation of Cassandra 5.0 (docs/guides/test-cassandra.md)
+install: install the Python package cassandra-driver, and set JAVA_HOME to Java 17 and CASSANDRA_HOME to Cassandra 5.0 (docs/guides/test-cassandra.md)

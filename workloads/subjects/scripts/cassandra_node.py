@@ -49,7 +49,9 @@ def java(*arguments: str) -> list[str]:
     """Returns a Java command that starts quickly and uses few threads."""
     opens = [f"--add-opens={module}/{name}=ALL-UNNAMED" for module, names in OPENED_PACKAGES.items() for name in names.split()]
     tuning = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
-    return ["java", *opens, *tuning, "-cp", f"{node('FILES')}:{home()}/*:{home()}/lib/*", *arguments]
+    java_home = os.environ.get("JAVA_HOME")
+    program = f"{java_home}/bin/java" if java_home else "java"
+    return [program, *opens, *tuning, "-cp", f"{node('FILES')}:{home()}/*:{home()}/lib/*", *arguments]
 
 
 def nodetool(address: str, *arguments: str) -> subprocess.CompletedProcess[str]:

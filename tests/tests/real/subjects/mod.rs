@@ -3,6 +3,7 @@
 mod cluster_description;
 mod example_server;
 mod inherited_variables;
+mod java_home;
 mod launching;
 mod node_hosts;
 mod register_clients;
