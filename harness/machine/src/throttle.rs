@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use crate::usage::{Machine, Usage};
+use crate::usage::{CpuTimes, Machine, Usage};
 
 /// The share of the available CPU time that the jobs may use on average. Only jobs with bursts come close to it, because
 /// steady jobs leave no idle moment.
@@ -47,8 +47,8 @@ impl Times {
 #[derive(Debug)]
 pub(crate) struct Throttle {
     cores: f64,
-    /// The end of the latest moment, and the machine's idle time then.
-    moment: Option<(Duration, Duration)>,
+    /// The end of the latest moment, and the machine's counters then.
+    moment: Option<(Duration, CpuTimes)>,
     /// The end of the latest survey, and its result.
     survey: Option<(Duration, Usage)>,
     averages: Times,
@@ -81,13 +81,13 @@ impl Throttle {
 
     /// Takes the measurements that are due.
     pub(crate) fn measure(&mut self, machine: &dyn Machine, now: Duration) {
-        if self.moment.is_some_and(|(latest, _)| now < latest + MOMENT) {
+        if self.moment.as_ref().is_some_and(|(latest, _)| now < *latest + MOMENT) {
             return;
         }
-        let Some(idle_time) = machine.idle_time() else { return };
-        if let Some((began, idle_before)) = self.moment.replace((now, idle_time)) {
+        let Some(times) = machine.cpu_times() else { return };
+        if let Some((began, before)) = self.moment.replace((now, times.clone())) {
             let length = (now - began).as_secs_f64();
-            let idle = idle_time.saturating_sub(idle_before).as_secs_f64();
+            let idle = times.unused_since(&before, length);
             self.is_idle = idle >= IDLE_SHARE_MIN * self.cores * length;
             self.unsurveyed.elapsed += length;
             self.unsurveyed.job_time += length * self.running as f64;
@@ -144,25 +144,28 @@ impl Throttle {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::usage::Quota;
 
     const GIB: u64 = 1 << 30;
     const STEP: Duration = Duration::from_millis(200);
 
-    /// A machine with two cores, on which each job uses the same resources.
+    /// A machine or a container with two cores, on which each job uses the same resources.
     struct Model {
         job_cores: f64,
         job_bytes: u64,
         other_cores: f64,
+        /// The idle cores that a quota keeps from the container.
+        withheld_cores: f64,
         throttle: Throttle,
         now: Duration,
         meters: Meters,
     }
 
-    struct Meters(Duration, Usage);
+    struct Meters(CpuTimes, Usage);
 
     impl Machine for Meters {
-        fn idle_time(&self) -> Option<Duration> {
-            Some(self.0)
+        fn cpu_times(&self) -> Option<CpuTimes> {
+            Some(self.0.clone())
         }
 
         fn usage(&self) -> Option<Usage> {
@@ -172,9 +175,18 @@ mod tests {
 
     impl Model {
         fn new(job_cores: f64) -> Model {
-            let meters = Meters(Duration::ZERO, Usage { cpu_time: Duration::ZERO, memory_bytes: 0, free_bytes: 0 });
+            let meters =
+                Meters(CpuTimes::default(), Usage { cpu_time: Duration::ZERO, memory_bytes: 0, free_bytes: 0 });
             let throttle = Throttle::new(2);
-            Model { job_cores, job_bytes: GIB / 10, other_cores: 0.0, throttle, now: Duration::ZERO, meters }
+            Model {
+                job_cores,
+                job_bytes: GIB / 10,
+                other_cores: 0.0,
+                withheld_cores: 0.0,
+                throttle,
+                now: Duration::ZERO,
+                meters,
+            }
         }
 
         /// Starts jobs for some seconds, and returns their number.
@@ -187,7 +199,10 @@ mod tests {
                 let running = self.throttle.running;
                 let busy = (running as f64 * self.job_cores).min(2.0 - self.other_cores);
                 self.now += STEP;
-                self.meters.0 += STEP.mul_f64(2.0 - self.other_cores - busy);
+                self.meters.0.idle += STEP.mul_f64(self.withheld_cores + 2.0 - self.other_cores - busy);
+                for quota in &mut self.meters.0.quotas {
+                    quota.used += STEP.mul_f64(self.other_cores + busy);
+                }
                 self.meters.1.cpu_time += STEP.mul_f64(busy);
                 self.meters.1.memory_bytes = running as u64 * self.job_bytes;
                 self.meters.1.free_bytes = (8 * GIB).saturating_sub(self.meters.1.memory_bytes);
@@ -208,6 +223,15 @@ mod tests {
         assert_eq!(Model { other_cores: 1.0, ..Model::new(0.12) }.fill(120), 5);
         assert_eq!(Model { other_cores: 2.0, ..Model::new(0.12) }.fill(120), 1);
         assert_eq!(Model { job_bytes: 2 * GIB, ..Model::new(0.12) }.fill(120), 3);
+    }
+
+    #[test]
+    fn the_idle_cores_beyond_a_quota_do_not_count() {
+        for (other_cores, jobs) in [(0.0, 13), (1.0, 5), (2.0, 1)] {
+            let mut model = Model { other_cores, withheld_cores: 62.0, ..Model::new(0.12) };
+            model.meters.0.quotas.push(Quota { cores: 2.0, used: Duration::ZERO });
+            assert_eq!(model.fill(120), jobs);
+        }
     }
 
     #[test]
