@@ -46,6 +46,7 @@ mod log_watch;
 pub mod logs;
 mod machine;
 mod machine_clocks;
+mod memory;
 mod mounts;
 pub(crate) mod netlink;
 pub mod network;

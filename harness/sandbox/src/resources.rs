@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -9,8 +10,10 @@ use std::time::{Duration, Instant};
 use hearsay_core::NodeId;
 use hearsay_engine::ResourceSample;
 use hearsay_engine::store::{JsonLines, RunDirectory};
+use nix::time::ClockId;
 use procfs::process::{Process, all_processes};
 
+use crate::memory::memory_bytes;
 use crate::node_disk::contents;
 use crate::overload::nanoseconds;
 use crate::process::Nodes;
@@ -20,6 +23,8 @@ const INTERVAL_MIN: Duration = Duration::from_millis(500);
 const PAUSE_PER_ROUND: u32 = 50;
 /// A pause is at least this fraction of the run so far, so that a long run has a small file.
 const PAUSES_PER_RUN: u32 = 1_000;
+/// The time in which a new process starts its program, even on a busy machine.
+const START_TIME_MAX: Duration = Duration::from_millis(250);
 
 /// A thread that samples until this value is dropped.
 pub(crate) struct Sampler {
@@ -59,16 +64,35 @@ impl Drop for Sampler {
     }
 }
 
+/// Identifies the network namespace of a process or thread. Unlike `ns/net`, this needs no right to trace it.
 fn network_of(pid: u32) -> Option<u64> {
-    Some(std::fs::metadata(format!("/proc/{pid}/ns/net")).ok()?.ino())
+    Some(std::fs::metadata(format!("/proc/{pid}/net/dev")).ok()?.ino())
+}
+
+/// Returns a running thread of a process, and its network. The main thread can exit before the others.
+fn running_thread(pid: u32) -> Option<(u32, u64)> {
+    let with_network = |thread: u32| Some((thread, network_of(thread)?));
+    with_network(pid).or_else(|| {
+        let threads = Process::new(pid.cast_signed()).ok()?.tasks().ok()?;
+        threads.flatten().find_map(|thread| with_network(thread.tid.cast_unsigned()))
+    })
+}
+
+fn is_new(pid: u32) -> bool {
+    let age = || {
+        let ticks = Process::new(pid.cast_signed()).ok()?.stat().ok()?.starttime;
+        let now = Duration::from(ClockId::CLOCK_BOOTTIME.now().ok()?);
+        Some(now.saturating_sub(Duration::from_millis(ticks * 1_000 / procfs::ticks_per_second())))
+    };
+    age().is_some_and(|age| age < START_TIME_MAX)
 }
 
 /// Samples the running nodes. Every process in the network namespace of a node belongs to it.
 fn sample_all(nodes: &Nodes, time: u64) -> Vec<ResourceSample> {
     let mut networks: BTreeMap<u64, Vec<u32>> = BTreeMap::new();
     for pid in all_processes().into_iter().flatten().flatten().map(|process| process.pid.cast_unsigned()) {
-        if let Some(network) = network_of(pid) {
-            networks.entry(network).or_default().push(pid);
+        if let Some((thread, network)) = running_thread(pid) {
+            networks.entry(network).or_default().push(thread);
         }
     }
     if let Some(own) = network_of(std::process::id()) {
@@ -77,9 +101,10 @@ fn sample_all(nodes: &Nodes, time: u64) -> Vec<ResourceSample> {
 
     let sample = |node| {
         let pid = nodes.pid(node)?;
-        let pids = networks.get(&network_of(pid)?);
-        let mut sample = sample_node(nodes, node, pids.map_or(&[pid], Vec::as_slice));
-        sample.sent_bytes = pids.and_then(|_| sent_bytes(pid));
+        let (thread, network) = running_thread(pid)?;
+        let pids = networks.get(&network);
+        let mut sample = sample_node(nodes, node, pids.map_or(&[thread], Vec::as_slice));
+        sample.sent_bytes = pids.and_then(|_| sent_bytes(thread));
         // The other values of a process that has exited meanwhile are incomplete.
         (nodes.pid(node) == Some(pid)).then_some(ResourceSample { time, pid, ..sample })
     };
@@ -98,10 +123,7 @@ fn sample_node(nodes: &Nodes, node: NodeId, pids: &[u32]) -> ResourceSample {
             let ticks = stat.utime + stat.stime + (stat.cutime + stat.cstime).cast_unsigned();
             Some(ticks * 1_000 / procfs::ticks_per_second())
         }),
-        memory_bytes: sum(|process| {
-            let status = process.status().ok()?;
-            Some((status.rssanon.or(status.vmrss)? + status.vmswap.unwrap_or(0)) * 1_024)
-        }),
+        memory_bytes: memory_bytes(Path::new("/proc"), pids, is_new),
         disk_bytes: nodes.places(node).and_then(|places| Some(contents(&places.disk).ok()?.bytes)),
         open_files: sum(|process| Some(process.fd_count().ok()? as u64)),
         ..ResourceSample::default()

@@ -19,7 +19,7 @@ pub struct ResourceSample {
     pub pid: u32,
     /// The total CPU time.
     pub cpu_ms: Option<u64>,
-    /// The anonymous memory, including the part that is swapped out.
+    /// The proportional set size without the page cache, including the part that is swapped out.
     pub memory_bytes: Option<u64>,
     /// The total length of the files on the disk.
     pub disk_bytes: Option<u64>,

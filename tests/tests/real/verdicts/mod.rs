@@ -4,6 +4,7 @@ mod blame;
 mod dynamo;
 mod evidence;
 mod gossip;
+mod memory;
 mod preload;
 mod python_store;
 mod recovery;

@@ -248,7 +248,13 @@ pub(crate) fn level(run: &Run<'_>, measure: Measure) -> Option<Level> {
             let peak = points.iter().map(|point| point.value).max()?;
             Some((if growth_min.is_some() { peak } else { mean(points) as u64 }, node.to_owned()))
         };
-        usage(&run.records.resources, measure).into_iter().filter_map(level_of).max()?
+        let levels = Vec::from_iter(usage(&run.records.resources, measure).into_iter().filter_map(level_of));
+        // The other nodes say nothing about a node whose memory could not be read.
+        let mut samples = run.records.resources.iter().filter(|sample| time.contains(&sample.time));
+        if measure == Measure::Memory && !samples.all(|sample| levels.iter().any(|(_, node)| *node == sample.node)) {
+            return None;
+        }
+        levels.into_iter().max()?
     };
     Some(Level { value, phrase: format!("the {noun} of {owner}"), time })
 }

@@ -105,6 +105,13 @@ fn a_limit_replaces_the_note() {
     assert_eq!(judgement(run("latency: 299ms", slow, leak)), Violated);
     assert_eq!(notes(run("memory: 51MiB, latency: 300ms", slow, leak)), "");
     assert_eq!(judgement(run("open_files: 50", slow, |_, it| it.open_files = None)), Unknown);
+    let unreadable_node = |age, it: &mut ResourceSample| {
+        if age % 1_000 == 0 {
+            it.node = "n2".to_owned();
+            it.memory_bytes = None;
+        }
+    };
+    assert_eq!(judgement(run("memory: 51MiB", slow, unreadable_node)), Unknown);
 
     assert_eq!(
         judgement(run("latency: 299ms", slow, leak).with(|it| it.record.records.to_mut().delays = stall(1_000, 1_000))),
