@@ -36,6 +36,7 @@ impl<'a> Relocation<'a> {
 
             let run = RunDirectory::create(self.store, campaign, time, seed).map_err(io::Error::other)?;
             [run.logs(), run.data()].iter().try_for_each(fs::remove_dir)?;
+            fs::remove_file(run.lock_file())?;
             fs::rename(&source, run.path())?;
             self.names.insert(name, name_in(self.store, run.path()));
 

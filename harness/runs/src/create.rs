@@ -4,7 +4,7 @@
 use std::os::unix::fs::lchown;
 use std::path::Path;
 
-use hearsay_engine::store::RunDirectory;
+use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_plan::Plan;
 use nix::unistd::Uid;
 
@@ -17,7 +17,11 @@ use crate::RunsError;
 /// Returns an error if the store is not writable.
 pub fn make_directory(store: &Path, plan: &Plan) -> Result<RunDirectory, RunsError> {
     let is_new = !store.exists();
-    let directory = RunDirectory::create(store, &plan.campaign, &timestamp(), plan.seed).map_err(RunsError::Create)?;
+    let directory =
+        RunDirectory::create(store, &plan.campaign, &timestamp(), plan.seed).map_err(|error| match error {
+            StoreError::ForeignLatest { .. } => RunsError::Store(error),
+            error => RunsError::Create(error),
+        })?;
     chown_to_sudo_user(is_new.then_some(store), &store.join("latest"), &directory);
     Ok(directory)
 }
@@ -35,7 +39,8 @@ fn chown_to_sudo_user(store: Option<&Path>, latest: &Path, run: &RunDirectory) {
     };
     let logs = run.logs();
     let data = run.data();
-    let made = [store, run.path().parent(), Some(run.path()), Some(&logs), Some(&data), Some(latest)];
+    let lock = run.lock_file();
+    let made = [store, run.path().parent(), Some(run.path()), Some(&logs), Some(&data), Some(&lock), Some(latest)];
     for path in made.into_iter().flatten() {
         // A file system without owners cannot lock the user out, so errors are ignored.
         let _ = lchown(path, Some(user), Some(group));

@@ -33,6 +33,9 @@ pub enum RunsError {
     /// The store cannot be read.
     #[error("cannot read the store {0}: {1}\nhelp: name the directory in which `hearsay run` stored its runs")]
     ReadStore(PathBuf, io::Error),
+    /// A command needs a run that has ended.
+    #[error("the run {0} is still running\nhelp: wait until it has ended, or stop it with Ctrl-C")]
+    Running(PathBuf),
     /// A run cannot be deleted.
     #[error("cannot delete {0}: {1}")]
     Delete(PathBuf, io::Error),

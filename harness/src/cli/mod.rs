@@ -9,6 +9,7 @@ mod history;
 mod init;
 mod lab;
 mod output;
+mod overwrites;
 mod paths;
 #[cfg_attr(not(sandbox), path = "platform/portable.rs")]
 mod platform;

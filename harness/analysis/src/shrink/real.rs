@@ -151,7 +151,7 @@ impl RealProcesses {
 
     /// Runs a plan like `run`, but kills the run as soon as `decided` is set.
     fn run_unless(&self, plan: &Path, store: &Path, decided: &AtomicBool) -> Option<(RunDirectory, RunReport)> {
-        let stderr_path = store.with_extension("stderr");
+        let stderr_path = store.with_extension("hearsay-stderr");
         let ended = self.start(plan, store, &stderr_path).and_then(|mut child| self.wait(&mut child, decided));
         let directory = fs::canonicalize(store.join("latest")).ok();
         let report = directory.as_ref().and_then(|path| {

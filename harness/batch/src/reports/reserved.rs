@@ -9,7 +9,7 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-use hearsay_engine::store::StoreError;
+use hearsay_engine::store::{StoreError, partial_path};
 use hearsay_report::BatchTally;
 
 /// The reserve for each campaign. A new kind of finding needs up to 3 KiB.
@@ -36,7 +36,7 @@ fn is_full(error: &io::Error) -> bool {
 }
 
 fn replace(path: &Path, content: &[u8], reserve: usize) -> io::Result<()> {
-    let partial = path.with_added_extension("partial");
+    let partial = partial_path(path);
     let written = File::create(&partial).and_then(|mut file| {
         // Not every file system can reserve space.
         allocate(&file, content.len() + reserve).or_else(|error| if is_full(&error) { Err(error) } else { Ok(()) })?;

@@ -100,7 +100,7 @@ impl ResultsFile {
         let shard = shard.unwrap_or(Shard::WHOLE);
         let time = jiff::ZonedDateTime::now().strftime("%Y%m%dT%H%M%S").to_string();
         let (begin, end) = NAME_AFFIXES;
-        let name = format!("{begin}{}-of-{}-{time}-{}{end}", shard.number, shard.of, std::process::id());
+        let stem = format!("{begin}{}-of-{}-{time}-{}", shard.number, shard.of, std::process::id());
         let campaigns = chosen.iter().map(|campaign| (campaign.name.clone(), hash_campaign(plan, campaign))).collect();
         let fingerprint = |chosen: &Chosen| {
             Some((chosen.name.clone(), Fingerprint::of(chosen.campaign.as_ref()?, Path::new(&chosen.typed))))
@@ -108,12 +108,18 @@ impl ResultsFile {
         let fingerprints = chosen.iter().filter_map(fingerprint).collect();
         let results = Results { seeds, campaigns, fingerprints, ..Results::of(shard, BatchTally::default()) };
 
-        let mut file = ResultsFile { path: directory.join(name), results };
         let failed = |error| BatchError::CreateResults(directory.to_owned(), error);
         fs::create_dir_all(directory)
             .map_err(|error| failed(io::Error::other(format!("cannot create the directory: {error}"))))?;
+        let mut file = ResultsFile { path: create_unique(directory, &stem, end).map_err(failed)?, results };
         file.write(&BatchTally::default(), &Matrix::default(), 0).map_err(|error| failed(io::Error::other(error)))?;
         Ok(file)
+    }
+
+    /// Returns whether `hearsay merge` reads a file of this name.
+    pub fn has_name(path: &Path) -> bool {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        name.starts_with(NAME_AFFIXES.0) && name.ends_with(NAME_AFFIXES.1)
     }
 
     /// Writes the current state of the batch, and reserves `reserve` bytes for later states.
@@ -123,6 +129,21 @@ impl ResultsFile {
         let text = serde_json::to_string_pretty(&self.results).expect("reports always serialize") + "\n";
         rewrite(&self.path, text.as_bytes(), reserve)
     }
+}
+
+/// Creates an empty file under a free name. Batches in different containers can have the same process ID.
+fn create_unique(directory: &Path, stem: &str, end: &str) -> io::Result<PathBuf> {
+    let mut path = directory.join(format!("{stem}{end}"));
+    for attempt in 2.. {
+        match fs::File::create_new(&path) {
+            Ok(_) => break,
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists && attempt < 1000 => {
+                path = directory.join(format!("{stem}-{attempt}{end}"));
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(path)
 }
 
 /// Hashes a campaign's text, so that a merge can detect different campaigns with the same name.

@@ -13,7 +13,7 @@ use flate2::Compression;
 use flate2::bufread::MultiGzDecoder;
 use flate2::write::GzEncoder;
 
-use super::{StoreError, failed, replace, unless_missing};
+use super::{StoreError, failed, partial_path, replace, unless_missing};
 
 /// Files up to this size are not compressed, because a file occupies a disk block anyway.
 const PLAIN_BYTES_MAX: u64 = 4096;
@@ -51,7 +51,7 @@ pub(super) fn compress(path: &Path) -> Result<(), StoreError> {
         io::copy(&mut plain, &mut encoder)?;
         encoder.finish()?.sync_all()
     };
-    replace(&compressed_path(path), &path.with_extension("partial"), write).map_err(failed("can't compress", path))?;
+    replace(&compressed_path(path), &partial_path(path), write).map_err(failed("can't compress", path))?;
     fs::remove_file(path).map_err(failed("can't remove", path))
 }
 
@@ -78,9 +78,7 @@ mod tests {
         assert_eq!(text(&path), lines);
         compress(&path).unwrap();
         assert!(
-            plain_or_compressed(&path) == compressed_path(&path)
-                && !path.exists()
-                && !path.with_extension("partial").exists()
+            plain_or_compressed(&path) == compressed_path(&path) && !path.exists() && !partial_path(&path).exists()
         );
         assert!(fs::metadata(compressed_path(&path)).unwrap().len() * 10 < lines.len() as u64);
         assert_eq!((text(&path), text(&compressed_path(&path))), (lines.clone(), lines));
@@ -111,7 +109,7 @@ mod tests {
         // A directory at the path makes the write fail, as a full disk would.
         fs::create_dir(compressed_path(&path)).unwrap();
         assert!(compress(&path).unwrap_err().to_string().contains("can't compress"));
-        assert!(path.exists() && !path.with_extension("partial").exists());
+        assert!(path.exists() && !partial_path(&path).exists());
         assert_eq!(text(&path), lines);
     }
 }

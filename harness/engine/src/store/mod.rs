@@ -20,6 +20,7 @@
 //!   logs/n1.times ...  the times at which the lines were captured
 //!   logs/clock.json    the start of the workload on the clock of those times
 //!   data/n1 ...        the nodes' data; removed if the outcome is as expected
+//!   lock               an empty file, which is locked while the run is running
 //! store/latest         a link to the newest run
 //! ```
 //!
@@ -28,9 +29,12 @@
 mod case;
 mod compression;
 mod jsonl;
+mod latest;
+mod lock;
 pub mod log_times;
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::{fs, io};
 
 use serde::Serialize;
@@ -39,11 +43,9 @@ pub use case::{Observed, load_case, load_json, needs_recording, recording_of};
 pub use compression::{open_lines, plain_or_compressed};
 pub use jsonl::JsonLines;
 pub(crate) use jsonl::load_lines;
-
-/// The name of the symbolic link to the newest run.
-const LATEST: &str = "latest";
-/// The directory of a campaign that is named like the link. No campaign name has an underscore.
-const LATEST_CAMPAIGN: &str = "latest_campaign";
+pub use latest::check_latest_link;
+use latest::{LATEST, LATEST_CAMPAIGN};
+pub use lock::RunLock;
 
 /// An error in reading or writing the store.
 #[derive(Debug, thiserror::Error)]
@@ -76,6 +78,15 @@ pub enum StoreError {
         /// The parse error and its position.
         reason: String,
     },
+    /// The name of the link to the newest run belongs to the user.
+    #[error(
+        "{path} is not a link to a run, and a new run would replace it\n\
+         help: move it, or choose another directory with --store"
+    )]
+    ForeignLatest {
+        /// The path of the file, directory or link.
+        path: PathBuf,
+    },
 }
 
 fn failed(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StoreError {
@@ -91,17 +102,19 @@ pub(crate) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> 
 #[derive(Clone, Debug)]
 pub struct RunDirectory {
     path: PathBuf,
+    /// The lock of a run that this process has created.
+    lock: Option<Arc<RunLock>>,
 }
 
 impl RunDirectory {
     /// Creates `store/<campaign>/<time>-<seed>/` and its subdirectories, and points `store/latest`
-    /// at it.
+    /// at it. The run counts as running until the result and its clones are dropped.
     ///
     /// # Errors
     /// Returns an error if the store is not writable.
     pub fn create(store: &Path, campaign: &str, time: &str, seed: u64) -> Result<RunDirectory, StoreError> {
         let campaign = if campaign == LATEST { LATEST_CAMPAIGN } else { campaign };
-        free_latest_name(store)?;
+        latest::free_name(store)?;
         let parent = store.join(campaign);
         fs::create_dir_all(&parent).map_err(failed("can't create", &parent))?;
         let mut name = format!("{time}-{seed}");
@@ -116,17 +129,19 @@ impl RunDirectory {
                 Err(error) => return Err(failed("can't create", &path)(error)),
             }
         }
-        let directory = RunDirectory { path: parent.join(&name) };
+        let mut directory = RunDirectory::open(&parent.join(&name));
+        // On a file system without locks, no command can lock the run for its deletion either.
+        directory.lock = directory.lock().ok().map(Arc::new);
         for path in [directory.logs(), directory.data()] {
             fs::create_dir(&path).map_err(failed("can't create", &path))?;
         }
-        update_latest_link(store, &Path::new(campaign).join(&name))?;
+        latest::update_link(store, &Path::new(campaign).join(&name))?;
         Ok(directory)
     }
 
     /// Refers to an existing run directory.
     pub fn open(path: &Path) -> RunDirectory {
-        RunDirectory { path: path.to_owned() }
+        RunDirectory { path: path.to_owned(), lock: None }
     }
 
     /// Returns the path of the directory.
@@ -212,13 +227,29 @@ impl RunDirectory {
     }
 }
 
-/// Writes a file atomically, so that readers never see partial content.
+/// Returns the start time in the name of a run's directory, such as `20261123T171103`. Other names have none.
+pub fn start_time(name: &str) -> Option<&str> {
+    let (time, _) = name.split_once('-')?;
+    let is_time =
+        time.len() == 15 && time.char_indices().all(|(at, c)| if at == 8 { c == 'T' } else { c.is_ascii_digit() });
+    is_time.then_some(time)
+}
+
+/// Returns the path at which the next version of a file is written. No file of the user has such a name.
+pub fn partial_path(path: &Path) -> PathBuf {
+    path.with_added_extension("hearsay-partial")
+}
+
+/// Writes a file atomically, so that readers never see partial content. A device or a pipe is written directly.
 ///
 /// # Errors
 /// Returns an error if the file cannot be written.
 pub fn write_atomically(path: &Path, content: &[u8]) -> Result<(), StoreError> {
-    replace(path, &path.with_extension("partial"), |partial| fs::write(partial, content))
-        .map_err(failed("can't write", path))
+    // `/dev/stdout` is a link, which can lead to a regular file.
+    let is_stream = path.parent() == Some(Path::new("/dev")) || path.exists() && !path.is_file();
+    let write = |path: &Path| fs::write(path, content);
+    let written = if is_stream { write(path) } else { replace(path, &partial_path(path), write) };
+    written.map_err(failed("can't write", path))
 }
 
 /// Creates a file at `temporary`, and renames it to `path`. A partial file is removed, because the disk may be full.
@@ -234,24 +265,6 @@ pub fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), StoreError
     let mut text = serde_json::to_vec_pretty(value).expect("the store's own types always serialize");
     text.push(b'\n');
     write_atomically(path, &text)
-}
-
-/// Renames a directory that occupies the name of the link. It holds the runs of a campaign named
-/// `latest`.
-fn free_latest_name(store: &Path) -> Result<(), StoreError> {
-    let latest = store.join(LATEST);
-    let is_directory = latest.symlink_metadata().is_ok_and(|metadata| metadata.is_dir());
-    let renamed = if is_directory { fs::rename(&latest, store.join(LATEST_CAMPAIGN)) } else { Ok(()) };
-    renamed.map_err(failed("can't rename", &latest))
-}
-
-fn update_latest_link(store: &Path, target: &Path) -> Result<(), StoreError> {
-    let latest = store.join(LATEST);
-    // Replace the link by renaming, so that `latest` always exists. The temporary name comes from
-    // the run, because parallel runs have the same process ID in their sandboxes.
-    let next = store.join(format!(".latest-{}", target.to_string_lossy().replace('/', ".")));
-    let _ = fs::remove_file(&next);
-    replace(&latest, &next, |next| std::os::unix::fs::symlink(target, next)).map_err(failed("can't replace", &latest))
 }
 
 #[cfg(test)]
@@ -292,17 +305,6 @@ mod tests {
     }
 
     #[test]
-    fn a_campaign_named_latest_does_not_collide_with_the_link() {
-        let store = tempfile::tempdir().unwrap();
-        fs::create_dir_all(store.path().join("latest/earlier-run")).unwrap();
-        for campaign in ["latest", "other", "latest"] {
-            let run = RunDirectory::create(store.path(), campaign, "20260102T030405", 7).unwrap();
-            assert_eq!(store.path().join("latest").canonicalize().unwrap(), run.path().canonicalize().unwrap());
-        }
-        assert_eq!(fs::read_dir(store.path().join(LATEST_CAMPAIGN)).unwrap().count(), 3);
-    }
-
-    #[test]
     fn nothing_is_left_of_a_file_that_could_not_be_written() {
         let store = tempfile::tempdir().unwrap();
         let path = store.path().join("verdict.json");
@@ -312,6 +314,19 @@ mod tests {
         assert!(error.contains("verdict.json"), "{error}");
         let remaining: Vec<_> = fs::read_dir(store.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         assert_eq!(remaining, ["verdict.json"]);
+    }
+
+    #[test]
+    fn a_write_replaces_no_other_file_and_no_device() {
+        let store = tempfile::tempdir().unwrap();
+        let at = |name: &str| store.path().join(name);
+        fs::write(at("page.partial"), "mine").unwrap();
+        write_atomically(&at("page.html"), b"page").unwrap();
+        assert_eq!(fs::read(at("page.partial")).unwrap(), b"mine");
+
+        std::os::unix::fs::symlink("/dev/null", at("device")).unwrap();
+        write_atomically(&at("device"), b"page").unwrap();
+        assert!(at("device").is_symlink());
     }
 
     #[test]

@@ -162,7 +162,7 @@ fn polled_states<'a>(plan: &Plan, report: &'a RunReport, observations: &[Observa
 fn unfinished_report(run: &RunDirectory, plan: Option<&Plan>) -> Result<RunReport, StoreError> {
     let observed: Observed = load_json(&run.phases())?.unwrap_or_default();
     let faults = unfinished_faults(run)?;
-    let message = "the run did not finish: it has no verdict.json".to_owned();
+    let message = run.reason_without_verdict();
     let mut problems = vec![Problem::new(ProblemKind::DidNotEnd, message)];
     problems.extend(unjudged_exits(run));
     let phases: Vec<Phase> = observed.phases;

@@ -126,11 +126,10 @@ pub(super) fn list(store: &Path, query: &str) -> io::Result<String> {
 fn render_run_row(store: &Path, run: &Stored) -> Html {
     let path = run.directory.strip_prefix(store).unwrap_or(&run.directory).to_string_lossy();
     let report = if run.directory.join("report.html").exists() { "report.html" } else { "report.txt" };
-    let (class, words) = match run.outcome {
-        Some(Outcome::AsExpected) => ("good", Outcome::AsExpected.words()),
-        Some(outcome @ (Outcome::Violation | Outcome::HarnessFailed)) => ("bad", outcome.words()),
-        Some(outcome) => ("unsure", outcome.words()),
-        None => ("unsure", "did not finish"),
+    let class = match run.outcome {
+        Some(Outcome::AsExpected) => "good",
+        Some(Outcome::Violation | Outcome::HarnessFailed) => "bad",
+        _ => "unsure",
     };
     html! {
         tr {
@@ -138,7 +137,7 @@ fn render_run_row(store: &Path, run: &Stored) -> Html {
             td { a href=(format!("/{}/{report}", percent_encode(&path))) { (run.began()) } }
             td { (run.campaign) @if run.simulated { small { " simulated" } } }
             td.number { @if let Some(seed) = run.seed { (seed) } }
-            td class=(class) { (words) }
+            td class=(class) { (run.status()) }
             td.number { @if let Some(seconds) = run.seconds { (seconds) } }
             td.number { (megabytes(run.bytes)) }
         }

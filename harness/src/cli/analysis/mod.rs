@@ -2,6 +2,7 @@
 
 mod compare;
 pub(super) mod shrink;
+mod shrink_output;
 mod shrink_real;
 mod shrink_scenario;
 pub(super) mod trace;

@@ -20,12 +20,14 @@ use hearsay_engine::{RunReport, shell_word};
 use hearsay_machine::Jobs;
 use hearsay_plan::Plan;
 use hearsay_report::{counted, escape};
+use hearsay_runs::protect_run_around;
 use hearsay_sim::simulate;
 use hearsay_support::durations::parse_time;
 use hearsay_workloads::RESTARTS;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
 
+use super::shrink_output::Output;
 use super::{shrink_real, shrink_scenario};
 use crate::cli::output::{
     Verbosity, announce_wrapped, failed, print_json, print_stderr, print_summary, progress_target, report_unknown,
@@ -70,7 +72,8 @@ pub(crate) struct ShrinkArgs {
     /// The number of simulator seeds to try until the plan reproduces the failure
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     pub(crate) seeds: u64,
-    /// The directory for the shrunk plan. The default is `shrunk`, next to the original plan
+    /// The directory for the shrunk plan. The default is `shrunk`, next to the original plan.
+    /// Only the unchanged files of an earlier result are replaced
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Print the result as one JSON object
@@ -98,11 +101,6 @@ impl ShrinkArgs {
     pub(crate) fn own_counts(&self) -> Option<(u32, u32)> {
         self.repeats.or(self.needed).map(|_| (self.repeats(), self.needed()))
     }
-
-    /// Returns the directory for the shrunk plan.
-    pub(crate) fn output_dir(&self, target: &ShrinkTarget) -> PathBuf {
-        self.out.clone().unwrap_or_else(|| target.plan_dir.join("shrunk"))
-    }
 }
 
 /// The plan and the anomaly to shrink.
@@ -111,6 +109,7 @@ pub(crate) struct ShrinkTarget {
     pub(crate) name: String,
     /// The directory that contains the plan.
     pub(crate) plan_dir: PathBuf,
+    pub(crate) plan_file: PathBuf,
     pub(crate) plan: Plan,
     pub(crate) anomaly: Anomaly,
     /// Whether the anomaly was found on real processes.
@@ -120,6 +119,10 @@ pub(crate) struct ShrinkTarget {
 /// Runs `hearsay shrink`.
 pub(crate) fn run(args: &ShrinkArgs) -> ExitCode {
     let began = Instant::now();
+    let _original = match protect_run_around(&args.run) {
+        Ok(lock) => lock,
+        Err(error) => return report_usage_error(&error),
+    };
     let simulator = Simulator::default();
     let target = match load_target(args, &simulator) {
         Ok(target) => target,
@@ -135,14 +138,20 @@ pub(crate) fn run(args: &ShrinkArgs) -> ExitCode {
         ));
     }
 
+    let directory = args.out.clone().unwrap_or_else(|| target.plan_dir.join("shrunk"));
+    let output = match Output::reserve(&directory, &target.plan, &target.plan_file) {
+        Ok(output) => output,
+        Err(error) => return report_usage_error(&error),
+    };
+
     announce_wrapped(&format!(
         "hearsay shrink {name}, commit {}\nfailure to reproduce: {anomaly}\n",
         hearsay_engine::commit()
     ));
     if is_real {
-        return shrink_real::run(args, &target, &simulator, began);
+        return shrink_real::run(args, &target, output, &simulator, began);
     }
-    shrink_simulated(args, &target, &simulator, began)
+    shrink_simulated(args, &target, output, &simulator, began)
 }
 
 /// A smaller plan and how it was found.
@@ -169,7 +178,13 @@ struct ShrinkResult {
 }
 
 /// Shrinks the plan in the simulator, and saves and prints the result.
-fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulator, began: Instant) -> ExitCode {
+fn shrink_simulated(
+    args: &ShrinkArgs,
+    target: &ShrinkTarget,
+    output: Output,
+    simulator: &Simulator,
+    began: Instant,
+) -> ExitCode {
     // Install the handler before any thread starts, so that an interruption keeps the best plan so
     // far.
     let stop = Arc::new(AtomicBool::new(false));
@@ -196,8 +211,9 @@ fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simula
     let tried = search.tried();
     let kept = search.kept();
     let (plan, ended) = search.into_plan(anomaly);
-    let (directory, report) = match store_shrunk_run(args, target, simulator, &plan) {
-        Ok(kept) => kept,
+    let store = |directory: &RunDirectory| store_shrunk_run(directory, target, simulator, &plan);
+    let report = match output.clear().and_then(|()| output.write(store)) {
+        Ok(report) => report,
         Err(error) => return failed(&error),
     };
 
@@ -206,26 +222,26 @@ fn shrink_simulated(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simula
         notes
             .push("The original run used real processes. Its plan reproduced the failure in the simulator.".to_owned());
     }
-    shrink_scenario::remove_old(directory.path());
     let scenario = match ended {
         Ended::Interrupted => Err("the search was interrupted".to_owned()),
-        _ => shrink_scenario::write_simulated(directory.path(), [&plan, &target.plan], anomaly, simulator, until),
+        _ => shrink_scenario::write_simulated(&output, [&plan, &target.plan], anomaly, simulator, until),
     };
     let scenario = scenario.inspect_err(|reason| notes.push(shrink_scenario::missing(reason))).ok();
 
     let real_s = began.elapsed().as_secs_f64();
     let found = Found { plan, ended, tried, kept, real_s, world: "simulated", notes, scenario };
-    report_result(args, target, &directory, &report, found)
+    report_result(args, target, output, &report, found)
 }
 
 /// Saves and prints the result. `report` is the report of a run of the shrunk plan.
 pub(crate) fn report_result(
     args: &ShrinkArgs,
     target: &ShrinkTarget,
-    directory: &RunDirectory,
+    output: Output,
     report: &RunReport,
     found: Found,
 ) -> ExitCode {
+    let directory = output.path().to_owned();
     let Found { plan, ended, tried, kept, real_s, world, notes, scenario } = found;
     let shrunk = Shrunk {
         run: target.name.clone(),
@@ -239,7 +255,7 @@ pub(crate) fn report_result(
         real_s,
         seed_before: target.plan.seed,
         seed: plan.seed,
-        directory: directory.path().display().to_string(),
+        directory: directory.display().to_string(),
         replay: report.replay.clone(),
         replay_exit_code: report.exit_code,
         explanation: explanation(&target.anomaly, report),
@@ -248,11 +264,13 @@ pub(crate) fn report_result(
 
     let text = render_with(&shrunk, &plan, scenario.as_ref());
     let result = ShrinkResult { shrunk, scenario };
-    if let Err(error) = write_result(directory, &result, &text) {
+    if let Err(error) = output.write(|directory| write_result(directory, &result, &text)) {
         return failed(&error);
     }
+    drop(output);
+
     // The pages of both runs show the shrunk plan.
-    refresh(directory.path());
+    refresh(&directory);
     refresh(&target.plan_dir);
 
     if args.json {
@@ -333,35 +351,32 @@ fn load_target(args: &ShrinkArgs, simulator: &Simulator) -> Result<ShrinkTarget,
     let plan = as_executed(&plan, &report).filter(reproduces).unwrap_or(plan);
     // The saved name must keep referring to the same run.
     let name = if args.run.is_dir() { plan_dir.display().to_string() } else { name };
-    Ok(ShrinkTarget { name, plan_dir, plan, anomaly, real })
+    Ok(ShrinkTarget { name, plan_dir, plan_file: file, plan, anomaly, real })
 }
 
 /// Saves the shrunk plan and stores a run of it.
 fn store_shrunk_run(
-    args: &ShrinkArgs,
+    directory: &RunDirectory,
     target: &ShrinkTarget,
     simulator: &Simulator,
     plan: &Plan,
-) -> Result<(RunDirectory, RunReport), String> {
-    let path = args.output_dir(target);
-    let directory = RunDirectory::open(&path);
+) -> Result<RunReport, String> {
+    let path = directory.path();
     std::fs::create_dir_all(directory.logs()).map_err(|error| {
         format!("cannot create {}: {error}\nhelp: choose a writable directory with --out", path.display())
     })?;
-    // Remove the diagram of an earlier shrink in this directory.
-    let _ = std::fs::remove_file(directory.drawing());
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
     let simulated = simulate(plan, simulator.settings);
     let replay = format!("hearsay run --sim --plan {}", shell_word(&directory.plan()));
     let mut report = simulated.build_report(plan, path.display().to_string(), replay);
-    let written = simulated.write(&directory).and_then(|()| write_reports(&directory, plan, &mut report));
+    let written = simulated.write(directory).and_then(|()| write_reports(directory, plan, &mut report));
     written.map_err(|error| error.to_string())?;
     // Verify that the saved plan replays exactly and still reproduces the anomaly.
     let read = Plan::load(&directory.plan()).map_err(|error| error.to_string())?;
     let replayed = simulate(&read, simulator.settings);
     assert!(read == *plan && replayed.run_hash() == simulated.run_hash(), "a saved plan must replay exactly");
     assert!(simulator.shows(&read, &target.anomaly).is_some(), "the shrunk plan must reproduce the failure");
-    Ok((directory, report))
+    Ok(report)
 }
 
 /// Writes `shrink.json`, `shrink.txt` and `replay.sh` to the directory of the shrunk plan.

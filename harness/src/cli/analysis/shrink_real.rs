@@ -27,6 +27,7 @@ use hearsay_plan::steps::ScenarioFiles;
 use hearsay_report::counted;
 
 use super::shrink::{Found, Progress, ShrinkArgs, ShrinkTarget, report_result};
+use super::shrink_output::{self, Output};
 use super::shrink_scenario::{self, NOT_EXPRESSIBLE, Written};
 use crate::cli::output::{failed, report_unknown, report_usage_error};
 use crate::cli::platform;
@@ -56,6 +57,7 @@ const SCENARIO_UNTIL: u32 = 75;
 struct Shrink<'a> {
     args: &'a ShrinkArgs,
     target: &'a ShrinkTarget,
+    output: &'a Output,
     anomaly: &'a Anomaly,
     began: Instant,
     budget: Duration,
@@ -81,7 +83,13 @@ struct FinalRuns {
 }
 
 /// Shrinks the plan, and reports the result.
-pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulator, began: Instant) -> ExitCode {
+pub(crate) fn run(
+    args: &ShrinkArgs,
+    target: &ShrinkTarget,
+    output: Output,
+    simulator: &Simulator,
+    began: Instant,
+) -> ExitCode {
     if let Err(error) = platform::require_sandbox("shrinking on real processes") {
         return failed(&error);
     }
@@ -118,6 +126,7 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
     let shrink = Shrink {
         args,
         target,
+        output: &output,
         anomaly,
         began,
         budget,
@@ -146,7 +155,7 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
         Ok(result) => result,
         Err(code) => return code,
     };
-    let directory = RunDirectory::open(&args.output_dir(target));
+    let directory = RunDirectory::open(output.path());
     let report = RunReport { replay: format!("hearsay run --plan {}", shell_word(&directory.plan())), ..report };
     let mut found = Found { real_s: began.elapsed().as_secs_f64(), ..found };
 
@@ -156,9 +165,9 @@ pub(crate) fn run(args: &ShrinkArgs, target: &ShrinkTarget, simulator: &Simulato
         && !anomaly.is_found_in(&report, &Facts::default())
     {
         found.notes.push(format!("The result shows `{other}` instead of `{anomaly}`. To keep the kind, use --kind."));
-        return report_result(args, &ShrinkTarget { anomaly: other, ..target.clone() }, &directory, &report, found);
+        return report_result(args, &ShrinkTarget { anomaly: other, ..target.clone() }, output, &report, found);
     }
-    report_result(args, target, &directory, &report, found)
+    report_result(args, target, output, &report, found)
 }
 
 /// Returns an anomaly that matches every violation of `convergence`, if `anomaly` is one. Replicas that resolve a
@@ -254,13 +263,13 @@ impl Shrink<'_> {
         start: &Plan,
         fallback: Option<FailedRun>,
     ) -> Result<(Found, RunReport), String> {
-        let directory = self.prepare_output()?;
-        let (mut written, mut runs) = self.measure_scenario(&directory, &found.plan)?;
+        self.output.clear()?;
+        let (mut written, mut runs) = self.measure_scenario(&found.plan)?;
         if 2 * runs.reproduced < runs.runs && found.plan != *start && self.has_time(90) {
-            (written, runs) = self.measure_scenario(&directory, start)?;
+            (written, runs) = self.measure_scenario(start)?;
         }
 
-        written.plan.save(&RunDirectory::open(&directory).plan()).map_err(|error| error.to_string())?;
+        self.output.write(|directory| written.plan.save(&directory.plan()))?;
         found.notes.push(describe(&runs));
         let report = runs.report.or_else(|| Some(fallback?.report().clone())).ok_or("no run of the result ended")?;
         Ok((Found { plan: written.plan, scenario: Some(written.result), ..found }, report))
@@ -283,14 +292,14 @@ impl Shrink<'_> {
             ),
         });
 
-        let directory = self.prepare_output().map_err(|error| failed(&error))?;
-        let file = RunDirectory::open(&directory).plan();
-        found.plan.save(&file).map_err(|error| failed(&error))?;
-        let runs = self.measure(&file, &directory.join("runs"), args.repeats());
+        let file = RunDirectory::open(self.output.path()).plan();
+        let saved = self.output.clear().and_then(|()| self.output.write(|_| found.plan.save(&file)));
+        saved.map_err(|error| failed(&error))?;
+        let runs = self.measure(&file, &self.output.path().join(shrink_output::PLAN_RUNS), args.repeats());
         found.notes.push(describe(&runs));
 
         let reproduction = trial.latest_reproduction().and_then(|path| FailedRun::load(&path));
-        match self.derive_scenario(&directory, found.tried, reproduction.iter().chain(original)) {
+        match self.derive_scenario(found.tried, reproduction.iter().chain(original)) {
             Ok(scenario) => found.scenario = Some(scenario),
             Err(reason) => found.notes.push(shrink_scenario::missing(&reason)),
         }
@@ -347,7 +356,6 @@ impl Shrink<'_> {
     /// Saves and measures the first scenario of these runs that reproduces the anomaly, or else their first scenario.
     fn derive_scenario<'r>(
         &self,
-        directory: &Path,
         tried: u64,
         runs: impl Iterator<Item = &'r FailedRun>,
     ) -> Result<ScenarioResult, String> {
@@ -360,25 +368,15 @@ impl Shrink<'_> {
             Some(plan) if !self.target.plan.is_scenario() => self.shrink_scenario(plan, tried).plan,
             found => found.or(candidates.first()).ok_or(NOT_EXPRESSIBLE)?.clone(),
         };
-        Ok(self.measure_scenario(directory, &scenario)?.0.result)
+        Ok(self.measure_scenario(&scenario)?.0.result)
     }
 
-    /// Creates the output directory, and removes the files of an earlier shrink that would not be replaced.
-    fn prepare_output(&self) -> Result<PathBuf, String> {
-        let directory = self.args.output_dir(self.target);
-        std::fs::create_dir_all(&directory).map_err(|error| {
-            format!("cannot create {}: {error}\nhelp: choose a writable directory with --out", directory.display())
-        })?;
-        let _ = std::fs::remove_file(RunDirectory::open(&directory).drawing());
-        shrink_scenario::remove_old(&directory);
-        Ok(directory)
-    }
-
-    fn measure_scenario(&self, directory: &Path, plan: &Plan) -> Result<(Written, FinalRuns), String> {
-        let mut written = shrink_scenario::write(directory, plan, self.anomaly, "")?;
+    fn measure_scenario(&self, plan: &Plan) -> Result<(Written, FinalRuns), String> {
+        let mut written = shrink_scenario::write(self.output, plan, self.anomaly, "")?;
         let file = self.scratch.join("scenario-plan.yaml");
         written.plan.save(&file).map_err(|error| error.to_string())?;
-        let runs = self.measure(&file, &directory.join("scenario-runs"), SCENARIO_RUNS.max(self.args.repeats()));
+        let store = self.output.path().join(shrink_output::SCENARIO_RUNS);
+        let runs = self.measure(&file, &store, SCENARIO_RUNS.max(self.args.repeats()));
         written.result.reproduced = runs.reproduced;
         written.result.runs = runs.runs;
         Ok((written, runs))

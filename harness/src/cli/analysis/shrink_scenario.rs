@@ -1,7 +1,6 @@
 //! The part of `hearsay shrink` that writes `scenario.yaml`. The runs that measure the scenario use the plan that
 //! the written file generates.
 
-use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use hearsay_analysis::shrink::{Anomaly, Budget, FailedRun, ScenarioResult, Search, Seeds, Simulator};
@@ -10,7 +9,9 @@ use hearsay_engine::store::write_atomically;
 use hearsay_plan::steps::{SUBJECT_FILE, ScenarioFiles};
 use hearsay_plan::{Plan, make_plan};
 
-const SCENARIO_FILE: &str = "scenario.yaml";
+use super::shrink_output::Output;
+
+pub(super) const SCENARIO_FILE: &str = "scenario.yaml";
 /// The number of seeds with which a simulated candidate runs.
 const TRIAL_SEEDS: u32 = 6;
 /// The number of seeds with which the result runs.
@@ -33,24 +34,21 @@ pub(super) fn missing(reason: &str) -> String {
 /// The reason for [`missing`] if no candidate exists.
 pub(super) const NOT_EXPRESSIBLE: &str = "steps cannot describe this run";
 
-/// Removes the scenario of an earlier shrink.
-pub(super) fn remove_old(directory: &Path) {
-    let _ = std::fs::remove_file(directory.join(SCENARIO_FILE));
-}
-
-/// Saves a scenario in `directory`. `options` are those that `hearsay run` needs, each preceded by a space.
-pub(super) fn write(directory: &Path, plan: &Plan, anomaly: &Anomaly, options: &str) -> Result<Written, String> {
-    let files =
-        ScenarioFiles::of(plan, &format!("Reproduces `{anomaly}`"), directory).map_err(|error| error.to_string())?;
-    let save = |name: &str, text: &str| -> Result<PathBuf, String> {
-        let path = directory.join(name);
-        write_atomically(&path, text.as_bytes()).map(|()| path).map_err(|error| error.to_string())
-    };
-    files.subject.iter().try_for_each(|text| save(SUBJECT_FILE, text).map(drop))?;
-    let path = save(SCENARIO_FILE, &files.scenario)?;
-    let campaign = files.parse(&path).map_err(|mistakes| {
-        remove_old(directory);
-        format!("its text was invalid: {}", mistakes.to_string().lines().next().unwrap_or_default())
+/// Saves a scenario. `options` are those that `hearsay run` needs, each preceded by a space.
+pub(super) fn write(output: &Output, plan: &Plan, anomaly: &Anomaly, options: &str) -> Result<Written, String> {
+    let about = format!("Reproduces `{anomaly}`");
+    let files = ScenarioFiles::of(plan, &about, output.path()).map_err(|error| error.to_string())?;
+    let path = output.path().join(SCENARIO_FILE);
+    let campaign = output.write(|directory| {
+        let save = |name: &str, text: &str| {
+            write_atomically(&directory.path().join(name), text.as_bytes()).map_err(|error| error.to_string())
+        };
+        files.subject.iter().try_for_each(|text| save(SUBJECT_FILE, text))?;
+        save(SCENARIO_FILE, &files.scenario)?;
+        files.parse(&path).map_err(|mistakes| {
+            let _ = std::fs::remove_file(&path);
+            format!("its text was invalid: {}", mistakes.to_string().lines().next().unwrap_or_default())
+        })
     })?;
 
     let mut generated = make_plan(&campaign, plan.seed);
@@ -69,7 +67,7 @@ pub(super) fn write(directory: &Path, plan: &Plan, anomaly: &Anomaly, options: &
 
 /// Writes the scenario that reproduces the anomaly with the most seeds. `plans` are the shrunk plan and the original.
 pub(super) fn write_simulated(
-    directory: &Path,
+    output: &Output,
     plans: [&Plan; 2],
     anomaly: &Anomaly,
     simulator: &Simulator,
@@ -97,7 +95,7 @@ pub(super) fn write_simulated(
         plan = search.best().clone();
     }
 
-    let Written { plan, result } = write(directory, &plan, anomaly, " --sim")?;
+    let Written { plan, result } = write(output, &plan, anomaly, " --sim")?;
     let until = until.map(|until| until.max(Instant::now() + TIME_MIN));
     let (reproduced, runs) = seeds(FINAL_SEEDS, 1).count_failures(&plan, anomaly, until);
     Ok(ScenarioResult { reproduced, runs, ..result })

@@ -11,7 +11,7 @@ use hearsay_support::durations::parse_time;
 
 use super::compare;
 use crate::cli::output::{failed, print, report_usage_error};
-use crate::cli::paths;
+use crate::cli::{overwrites, paths};
 
 /// The arguments of `hearsay trace`.
 #[derive(Clone, Debug, Args)]
@@ -52,6 +52,10 @@ pub(crate) fn run(args: &TraceArgs) -> ExitCode {
         return compare::run(first, second);
     }
     let run = args.run.as_deref().expect("clap requires a run");
+    if let Err(error) = overwrites::check(&[("--svg", args.svg.as_deref())], [run]) {
+        return report_usage_error(&error);
+    }
+
     let around = args.around.as_deref().map_or(Around::FirstViolation, Around::parse);
     let chart = match chart_of(run, around, args.at, args.window) {
         Ok(chart) => chart,

@@ -25,7 +25,7 @@ use super::models::ModelArgs;
 use super::progress::Progress;
 use super::{check_file, store_table, strongest};
 use crate::cli::output::{print_json, print_result, report_usage_error};
-use crate::cli::paths;
+use crate::cli::{overwrites, paths};
 
 /// The arguments of `hearsay check`.
 #[derive(Clone, Debug, Args)]
@@ -94,6 +94,14 @@ pub(super) enum RunError {
 
 /// Runs `hearsay check`.
 pub(crate) fn run(args: &CheckArgs) -> ExitCode {
+    let outputs = [("--html", args.html.as_deref()), ("--svg", args.models.svg.as_deref())];
+    let program = args.model_program.iter().flat_map(|command| command.split_whitespace()).map(Path::new);
+    let files = args.paths.iter().chain(&args.known).chain(&args.history.reading).map(PathBuf::as_path);
+    let files = files.map(|path| if path == "-" { Path::new("/dev/stdin") } else { path });
+    if let Err(error) = overwrites::check(&outputs, files.chain(program)) {
+        return report_usage_error(&error);
+    }
+
     let Some(path) = args.paths.iter().find(|path| is_run(path)) else {
         return match list_tests(&args.paths) {
             _ if args.list_keys => report_usage_error(&NEEDS_RUN),
@@ -183,7 +191,7 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
         None => args.models.options(),
     };
     let mut record = RunRecord::new(Some(Ok(&case)), &records, RunOutcome::default());
-    restore_outcome(&mut record, stored.as_ref(), models.as_mut());
+    restore_outcome(&mut record, &run, stored.as_ref(), models.as_mut());
     if let Some(plan) =
         plan.as_ref().filter(|plan| models.as_ref().unwrap_or(&plan.expect).contains_key(model_program::NAME))
     {
@@ -239,7 +247,12 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
 
 /// Takes from the stored report the parts of the record that have no file of their own. Checking again cannot make an
 /// ineffective fault take effect. A check of some `models` needs only the problems that concern them.
-fn restore_outcome(record: &mut RunRecord<'_>, stored: Option<&RunReport>, models: Option<&mut Expectations>) {
+fn restore_outcome(
+    record: &mut RunRecord<'_>,
+    run: &RunDirectory,
+    stored: Option<&RunReport>,
+    models: Option<&mut Expectations>,
+) {
     let outcome = &mut record.outcome;
     if let Some(stored) = stored {
         outcome.interrupted = stored.interrupted;
@@ -250,7 +263,7 @@ fn restore_outcome(record: &mut RunRecord<'_>, stored: Option<&RunReport>, model
             stored.verdicts.iter().map(|it| it.verdict.clone()).filter(|it| !can_be_checked_again(&it.checker)),
         );
     } else {
-        outcome.problem(ProblemKind::DidNotEnd, "the run did not finish: it has no verdict.json");
+        outcome.problem(ProblemKind::DidNotEnd, run.reason_without_verdict());
     }
 
     let Some(models) = models else {

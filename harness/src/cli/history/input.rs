@@ -40,7 +40,7 @@ pub(crate) struct HistoryArgs {
     /// YAML file with the meaning of fields, functions, errors, versions and initial values, as `inspect --save-reading`
     /// writes it. Other options override its entries [default: inferred]
     #[arg(long, value_name = "FILE")]
-    reading: Option<PathBuf>,
+    pub(super) reading: Option<PathBuf>,
     /// Set one entry of the reading, such as functions.stash=put, 'errors.peer not found=failed' or initial=preloaded.
     /// Can be repeated
     #[arg(long, value_name = "ENTRY=MEANING")]

@@ -2,16 +2,17 @@
 //! nodes) of a stored run, a running cluster, or a simulated mass failure. A `Round` is one
 //! snapshot.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
 use hearsay_core::NodeId;
 use hearsay_lab::overlay::mass_failure;
 use hearsay_lab::overlay::snapshots::{Drawn, Round, choose, draw, stored};
+use hearsay_runs::OwnFiles;
 
 use crate::cli::output::{failed, print, report_usage_error};
-use crate::cli::platform;
+use crate::cli::{overwrites, platform};
 
 /// Arguments of `hearsay overlay`.
 #[derive(Args, Debug)]
@@ -38,13 +39,30 @@ pub(crate) struct OverlayArgs {
     /// The seed of the simulation
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// The file to write the diagram to
-    #[arg(long, default_value = "overlay.svg")]
-    svg: PathBuf,
+    /// The file to write the diagram to. The default is overlay.svg
+    #[arg(long)]
+    svg: Option<PathBuf>,
+}
+
+impl OverlayArgs {
+    fn file(&self) -> &Path {
+        self.svg.as_deref().unwrap_or(Path::new("overlay.svg"))
+    }
+
+    /// Reserves the default file. The user can name any file except an input.
+    fn reserve(&self) -> Result<Option<OwnFiles>, String> {
+        overwrites::check(&[("--svg", Some(self.file()))], self.run.iter().chain(&self.config))?;
+        let reserved = self.svg.is_none().then(|| OwnFiles::reserve_file(self.file(), "name a file with --svg"));
+        reserved.transpose().map_err(|error| error.to_string())
+    }
 }
 
 /// Runs the command on the source that the arguments select.
 pub(crate) fn run(args: &OverlayArgs) -> ExitCode {
+    if let Err(error) = args.reserve() {
+        return report_usage_error(&error);
+    }
+
     if let Some(run) = &args.run {
         return match stored(run) {
             Ok(rounds) => render_snapshots(
@@ -84,13 +102,20 @@ fn render_snapshots(title: &str, args: &OverlayArgs, rounds: &[&Round], members:
 }
 
 fn write(title: &str, args: &OverlayArgs, Drawn { picture, summary }: &Drawn) -> ExitCode {
-    if let Err(error) = std::fs::write(&args.svg, picture) {
-        return failed(&format!(
-            "cannot write {}: {error}\nhelp: choose a writable file with --svg",
-            args.svg.display()
-        ));
+    let file = args.file();
+    let write = || {
+        std::fs::write(file, picture).map_err(|error| {
+            format!("cannot write {}: {error}\nhelp: choose a writable file with --svg", file.display())
+        })
+    };
+    let written = args.reserve().and_then(|reserved| match reserved {
+        Some(reserved) => reserved.write(write).map_err(|error| error.to_string())?,
+        None => write(),
+    });
+    if let Err(error) = written {
+        return failed(&error);
     }
-    print(&format!("{title}\n\n{summary}\ndiagram: {}\n", args.svg.display()));
+    print(&format!("{title}\n\n{summary}\ndiagram: {}\n", file.display()));
     ExitCode::SUCCESS
 }
 

@@ -1,6 +1,6 @@
 //! `hearsay planted`: checks that the campaigns find every planted bug.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use clap::Args;
 use hearsay_batch::watch_signals;
 use hearsay_core::Bug;
 use hearsay_lab::planted::{CASES, Case, case, shrink_survey, survey};
+use hearsay_runs::{OwnFiles, OwnFilesError};
 use hearsay_support::durations::parse_time;
 use indicatif::ProgressStyle;
 use serde::Serialize;
@@ -65,6 +66,10 @@ pub(crate) fn run(args: &PlantedArgs) -> ExitCode {
 
 /// Shrinks the failing plan of each bug, with a progress bar.
 fn shrink(args: &PlantedArgs, cases: &[Case], jobs: usize) -> ExitCode {
+    let reserved = match args.out.as_deref().map(|out| reserve(out, cases)).transpose() {
+        Ok(reserved) => reserved,
+        Err(error) => return report_usage_error(&error),
+    };
     let interrupted = match watch_signals(Arc::default()) {
         Ok(interrupted) => interrupted,
         Err(error) => return failed(&error),
@@ -73,13 +78,26 @@ fn shrink(args: &PlantedArgs, cases: &[Case], jobs: usize) -> ExitCode {
     bar.set_style(ProgressStyle::with_template("{spinner} {pos} of {len} bugs, {msg}").expect("the template is valid"));
     let on_start = |bug| bar.set_message(bug);
     let on_end = || bar.inc(1);
-    let summary =
-        shrink_survey::run_cases(cases, jobs, args.budget, args.out.as_deref(), &interrupted, on_start, on_end);
+    let run =
+        || shrink_survey::run_cases(cases, jobs, args.budget, args.out.as_deref(), &interrupted, on_start, on_end);
+    let summary = match reserved {
+        Some(reserved) => reserved.write(run),
+        None => Ok(run()),
+    };
     bar.finish_and_clear();
     match summary {
-        Ok(summary) => print_survey(args, &summary, shrink_survey::text, summary.exit_code),
+        Ok(Ok(summary)) => print_survey(args, &summary, shrink_survey::text, summary.exit_code),
+        Ok(Err(error)) => failed(&error),
         Err(error) => failed(&error),
     }
+}
+
+/// Reserves the file of each bug's plan.
+fn reserve(out: &Path, cases: &[Case]) -> Result<OwnFiles, OwnFilesError> {
+    // If the directory cannot be created, the reservation reports that.
+    let _ = std::fs::create_dir_all(out);
+    let names = cases.iter().map(|case| format!("{}.yaml", case.bug.name())).collect();
+    OwnFiles::reserve(out, names, "choose another directory with --out")
 }
 
 fn print_survey<T: Serialize>(args: &PlantedArgs, summary: &T, text: fn(&T) -> String, exit_code: u8) -> ExitCode {

@@ -82,6 +82,7 @@ pub(super) fn run(args: &RunArgs) -> ExitCode {
     let page = (!args.matrix.is_empty())
         .then(|| paths.html.get_or_insert_with(|| pooled::default_page(args)).display().to_string());
     let prepared = choose(args).and_then(|chosen| {
+        super::check_outputs(args)?;
         let outputs = open_outputs(args, &paths, &chosen).map_err(|error| error.to_string())?;
         Ok((chosen, outputs))
     });

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use hearsay_batch::reports::Outputs;
+use hearsay_batch::reports::{Outputs, ResultsFile};
 use hearsay_batch::{SHARDS_MAX, merge};
 use hearsay_engine::exit::Outcome;
 use hearsay_report::batch::matrix::Matrix;
@@ -14,6 +14,7 @@ use serde::Serialize;
 use super::args::OutputArgs;
 use super::batch::{print_batch, show};
 use crate::cli::output::{announce, exit_after, print_json, report_usage_error};
+use crate::cli::overwrites::{self, Output};
 
 /// The arguments of `hearsay merge`.
 #[derive(Clone, Debug, Args)]
@@ -45,13 +46,27 @@ struct Merged<'a> {
 
 /// Merges the results and writes the reports.
 pub(crate) fn run(args: &MergeArgs) -> ExitCode {
-    let outputs = match Outputs::open(&args.outputs.paths(), args.json, false) {
+    let paths = args.outputs.paths();
+    if let Err(error) = check_outputs(&overwrites::reports(&paths), &args.places) {
+        return report_usage_error(&error);
+    }
+    let outputs = match Outputs::open(&paths, args.json, false) {
         Ok(outputs) => outputs,
         Err(error) => return report_usage_error(&error),
     };
     let (batch, matrix, files) = merge(&args.places, args.shards);
     announce(&format!("hearsay merge, {}\n", counted(files as u64, "results file")));
     report_merged(batch, &matrix, None, outputs, args.json)
+}
+
+/// Refuses a report that would replace a results file. The directories may also hold earlier reports.
+fn check_outputs(outputs: &[Output<'_>], places: &[PathBuf]) -> Result<(), String> {
+    let places = Vec::from_iter(places.iter().filter_map(|place| place.canonicalize().ok()));
+    let mut inputs = Vec::from_iter(outputs.iter().filter_map(|(_, path)| (*path)?.canonicalize().ok()));
+    inputs.retain(|file| {
+        places.iter().any(|place| file == place || file.starts_with(place) && ResultsFile::has_name(file))
+    });
+    overwrites::check(outputs, inputs)
 }
 
 /// Prints merged results and writes their reports. `page` is the path of the matrix's HTML page.

@@ -4,6 +4,7 @@ mod args;
 mod batch;
 mod child_args;
 pub(super) mod explore;
+mod explore_outputs;
 pub(super) mod heartbeat;
 pub(super) mod kubernetes;
 pub(super) mod merge;
@@ -17,12 +18,13 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::process::ExitCode;
 
 use hearsay_engine::RunReport;
+use hearsay_engine::store::check_latest_link;
 use hearsay_plan::campaign::{Campaign, expects_less};
-use hearsay_plan::{Calibration, Plan};
+use hearsay_plan::{Calibration, Inputs, Plan};
 
 use super::output::{Verbosity, exit_after, failed, print_json, print_report, report_usage_error, verbosity, warn};
-use super::paths;
 use super::platform::{self, Sandbox};
+use super::{overwrites, paths};
 
 pub(super) use args::RunArgs;
 
@@ -88,10 +90,25 @@ pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     {
         return report_usage_error(&error);
     }
+    if inside.is_none()
+        && !args.is_child()
+        && let Err(error) = check_outputs(args)
+    {
+        return report_usage_error(&error);
+    }
     if args.sim {
         return simulated::run(args, &plan);
     }
     real::run(args, &plan, inside)
+}
+
+/// Checks that the command replaces no file of the user. The campaigns must have been loaded.
+fn check_outputs(args: &RunArgs) -> Result<(), String> {
+    check_latest_link(&args.store).map_err(|error| error.to_string())?;
+    let reports = args.batch.outputs.paths();
+    let mut outputs = overwrites::reports(&reports);
+    outputs.push(("--events", args.events.as_deref()));
+    overwrites::check(&outputs, Inputs::current().paths().chain(args.plan.as_deref()))
 }
 
 /// Records and prints a single run, and returns its exit code.

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use clap::Args;
 use hearsay_engine::exit::Outcome;
 use hearsay_lab::claims::{CLAIMS, Measured, Options};
+use hearsay_runs::OwnFiles;
 use serde::Serialize;
 
 use crate::cli::output::{failed, print, print_json, report_usage_error};
@@ -92,24 +93,35 @@ pub(crate) fn run(args: &ClaimsArgs) -> ExitCode {
 
     let mut all_agree = true;
     let is_selected = |number: u8| args.claims.is_empty() || args.claims.contains(&number);
+    let second_diagram = args
+        .svg
+        .as_deref()
+        .filter(|_| is_selected(14) && is_selected(19))
+        .map(|first| first.with_file_name(format!("{}-19.svg", first.file_stem().unwrap_or_default().display())));
+    let reserved = second_diagram.as_deref().map(|path| OwnFiles::reserve_file(path, "give --svg another name"));
+    let reserved = match reserved.transpose() {
+        Ok(reserved) => reserved,
+        Err(error) => return report_usage_error(&error),
+    };
+
     let mut diagrams = Vec::new();
     for claim in CLAIMS.iter().filter(|claim| is_selected(claim.number)) {
-        if let Some(path) = options.svg.as_mut()
-            && [14, 19].contains(&claim.number)
-        {
-            if !diagrams.is_empty() {
-                let stem = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-                path.set_file_name(format!("{stem}-{}.svg", claim.number));
-            }
-            diagrams.push(path.clone());
+        let reserved = reserved.as_ref().filter(|_| claim.number == 19);
+        if reserved.is_some() {
+            options.svg.clone_from(&second_diagram);
+        }
+        if [14, 19].contains(&claim.number) {
+            diagrams.extend(options.svg.clone());
         }
 
         if !args.json {
             print(&format!("{}. {}\n\n", claim.number, claim.sentence));
         }
-        let sections = match (claim.run)(&options) {
-            Ok(sections) => sections,
-            Err(error) => return failed(&format!("claim {}: {error}", claim.number)),
+        let measure = || (claim.run)(&options);
+        let sections = match reserved.map_or_else(|| Ok(measure()), |reserved| reserved.write(measure)) {
+            Ok(Ok(sections)) => sections,
+            Ok(Err(error)) => return failed(&format!("claim {}: {error}", claim.number)),
+            Err(error) => return failed(&error),
         };
 
         for section in sections {

@@ -13,6 +13,7 @@ use std::process::ExitCode;
 
 use clap::builder::PossibleValuesParser;
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use hearsay_engine::store::write_atomically;
 use hearsay_plan::campaign::PROCESSES_MAX;
 use hearsay_sandbox::Sandbox;
 use hearsay_workloads::MaelstromWorkload;
@@ -301,10 +302,9 @@ impl TestArgs {
         let nodes_file = format!("nodes-{hash:08x}.yaml");
         let path = directory.join(format!("campaign-{hash:08x}.yaml"));
         if should_write {
-            let failed = |error: std::io::Error| format!("cannot write {}: {error}", path.display());
-            fs::create_dir_all(&directory).map_err(failed)?;
-            fs::write(directory.join(&nodes_file), nodes).map_err(failed)?;
-            fs::write(&path, campaign(&nodes_file)).map_err(failed)?;
+            fs::create_dir_all(&directory).map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+            write_unless_edited(&directory.join(&nodes_file), &nodes)?;
+            write_unless_edited(&path, &campaign(&nodes_file))?;
         }
         Ok(path)
     }
@@ -420,6 +420,19 @@ impl TestArgs {
             format!("    - {}, for: {span}, at_least: 1}}\n", nemesis.yaml_prefix(self.node_count()))
         };
         format!("faults:\n  between: {span}\n  kinds:\n{}", self.nemesis.iter().map(format_fault).collect::<String>())
+    }
+}
+
+/// Writes a file whose name has the hash of its `text`. An existing file with another text has been edited.
+fn write_unless_edited(path: &Path, text: &str) -> Result<(), String> {
+    match fs::read(path) {
+        Ok(existing) if existing == text.as_bytes() => Ok(()),
+        Ok(_) => Err(format!(
+            "this would replace {}, which changed since Hearsay wrote it\n\
+             help: run the edited campaign with `hearsay run`, or move or delete the file",
+            path.display()
+        )),
+        Err(_) => write_atomically(path, text.as_bytes()).map_err(|error| error.to_string()),
     }
 }
 

@@ -19,7 +19,7 @@ pub(crate) struct RunsArgs {
     /// Select only the runs that had an unexpected result or did not finish
     #[arg(long)]
     failures: bool,
-    /// Delete all selected runs except the newest N
+    /// Delete all selected runs except the newest N. A run that is running or being shrunk is never deleted
     #[arg(long, value_name = "N")]
     keep: Option<usize>,
     /// With --keep: never delete a run that had an unexpected result or did not finish

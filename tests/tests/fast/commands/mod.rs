@@ -6,3 +6,4 @@ mod getting_started;
 mod invalid_input;
 mod merged_logs;
 mod report_page;
+mod user_files;

@@ -11,3 +11,4 @@ mod results_survive;
 mod shell;
 mod shrinking;
 mod signals;
+mod user_files;

@@ -40,7 +40,7 @@ pub(crate) struct KubernetesArgs {
     memory: String,
     /// Apply this strategic merge patch to the Job, for example to add tolerations or limits
     #[arg(long, value_name = "FILE")]
-    patch: Option<PathBuf>,
+    pub(super) patch: Option<PathBuf>,
     /// Give up if the cluster cannot admit or schedule any pod, or pull the image, for this time
     #[arg(long, value_name = "TIME", value_parser = parse_time, default_value = "20s")]
     start_timeout: Duration,

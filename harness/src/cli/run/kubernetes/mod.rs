@@ -4,13 +4,16 @@ mod args;
 mod task;
 
 use std::borrow::Cow;
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use hearsay_batch::reports::{Outputs, ResultsFile};
 use hearsay_batch::{BatchError, freeze_inputs, watch_signals_in_stages};
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
+use hearsay_engine::store::check_latest_link;
 use hearsay_kubernetes::{Error, Event, Finished, Inventory, Job, act_in_pod};
+use hearsay_plan::Inputs;
 use hearsay_report::batch::matrix::Matrix;
 use hearsay_report::{BatchTally, counted};
 
@@ -21,6 +24,7 @@ use crate::cli::output::{
     Verbosity, announce_wrapped, failed, print_error, print_verbatim, progress_bar, report_usage_error, set_json,
     usage_error, verbosity, warn,
 };
+use crate::cli::overwrites;
 pub(crate) use args::KubernetesArgs;
 use task::Task;
 
@@ -52,6 +56,9 @@ pub(crate) fn run(args: &KubernetesArgs) -> ExitCode {
         }
         return ExitCode::SUCCESS;
     }
+    if let Err(error) = check_outputs(args, &task) {
+        return report_usage_error(&error);
+    }
     let outputs = match open_outputs(&task) {
         Ok(outputs) => outputs,
         Err(error) => return report_usage_error(&error),
@@ -60,6 +67,14 @@ pub(crate) fn run(args: &KubernetesArgs) -> ExitCode {
         Ok(finished) => report(&task, finished, outputs),
         Err(error) => report_error(&error),
     }
+}
+
+/// Checks that the results replace no file of the user.
+fn check_outputs(args: &KubernetesArgs, task: &Task) -> Result<(), String> {
+    check_latest_link(&task.batch.store).map_err(|error| error.to_string())?;
+    // A directory may also hold the reports of an earlier batch.
+    let files = args.file.iter().chain(&args.patch).filter(|file| file.is_file()).map(PathBuf::as_path);
+    overwrites::check(&overwrites::reports(&task.outputs), Inputs::current().paths().chain(files))
 }
 
 /// Opens the report files and marks them as unfinished, so that an earlier pass does not remain.
