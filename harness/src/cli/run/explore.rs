@@ -141,6 +141,7 @@ impl ExploreArgs {
         if is_collection(&self.campaign) {
             return Err(format!("{} stands for several campaigns\nhelp: name one campaign", self.campaign));
         }
+        hearsay_batch::freeze_inputs().map_err(describe)?;
         let chosen = choose_all([&self.campaign], Variation::new(&self.set, &[], false)).map_err(describe)?;
         let campaign = chosen[0].campaign.clone().expect("the argument is a campaign");
         if campaign.script.is_some() {
@@ -166,11 +167,7 @@ impl ExploreArgs {
         options.command =
             format!("hearsay explore {}{}", shell_word(Path::new(&self.campaign)), set_options(&self.set));
 
-        let OutputArgs { junit, summary, known, .. } = &self.outputs;
-        if [junit, summary, known, &Some(self.page(&options))].iter().any(|path| path.as_ref() == Some(&options.state))
-        {
-            return Err(describe(BatchError::SameFile("--state", "a report")));
-        }
+        super::explore_outputs::check(self, &options.state, &self.page(&options))?;
         let search = Search::from_campaign(campaign, options.clone()).map_err(describe)?;
         let outputs = self.open_outputs(&options, &chosen).map_err(describe)?;
         Ok((options, search, outputs))
