@@ -45,8 +45,8 @@ fn an_unwritable_page_does_not_affect_the_verdict() {
     hearsay_tests::run_as_computation();
     let workdir = TestDirectory::new();
     workdir.run(&["run", "stale-reads", "--sim", "--seed", "4"]).expect_code(0);
-    // A directory at the report's path makes the write fail, as a full disk would.
-    fs::create_dir_all(workdir.path().join("small/report.html")).expect("the directory can be created");
+    // A directory at the path of the page's next version makes the write fail, as a full disk would.
+    fs::create_dir_all(workdir.path().join("small/report.html.hearsay-partial")).expect("the directory can be created");
     let shrink = ["shrink", "store/latest", "--checker", "monotonic-reads", "--budget", "2s", "--out", "small"];
     workdir.run(&shrink).expect_code(0);
     let report = fs::read_to_string(workdir.path().join("small/report.txt")).expect("a run has a report");

@@ -9,10 +9,10 @@ use hearsay_tests::{ProcessOutput, TestDirectory, require};
 fn java_home_takes_precedence_over_the_path() {
     require!(python);
     let place = TestDirectory::new();
-    for directory in ["home/bin", "path/bin", "lib", "cassandra"] {
+    for directory in ["home/bin", "path/bin", "lib", "modules/cassandra"] {
         fs::create_dir_all(place.path().join(directory)).unwrap();
     }
-    for file in ["lib/jamm-0.4.0.jar", "cassandra/__init__.py", "cassandra/cluster.py"] {
+    for file in ["lib/jamm-0.4.0.jar", "modules/cassandra/__init__.py", "modules/cassandra/cluster.py"] {
         place.file(file, "");
     }
     for name in ["home", "path"] {
@@ -26,7 +26,7 @@ fn java_home_takes_precedence_over_the_path() {
         for (java_home, expected) in [(place.path().join("home"), "home"), ("".into(), "path")] {
             let mut command = place.hearsay(&["run", subject]);
             command.env("PATH", &path).env("JAVA_HOME", java_home);
-            command.env("CASSANDRA_HOME", place.path()).env("PYTHONPATH", place.path());
+            command.env("CASSANDRA_HOME", place.path()).env("PYTHONPATH", place.path().join("modules"));
             let output = ProcessOutput::from(command.output().unwrap());
 
             let logs = hearsay_tests::repository::files(&place.latest().join("logs"), ".log");
