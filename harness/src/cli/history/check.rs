@@ -209,9 +209,6 @@ pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, Ru
                 .filter(|rule| reused.contains(&rule.model) && !report.rules.contains(rule))
                 .collect::<Vec<_>>(),
         );
-        if models.is_none() && stored.unavailable.are_required {
-            report.require_faults();
-        }
     }
 
     if let Some(svg) = &args.models.svg {
@@ -267,7 +264,7 @@ fn restore_outcome(
     }
 
     let Some(models) = models else {
-        record.unavailable.kinds = stored.map(|stored| stored.unavailable.kinds.clone()).unwrap_or_default();
+        record.unavailable = stored.map(|stored| stored.unavailable.clone()).unwrap_or_default();
         return;
     };
     // Data that the harness lost must not count against any model.
