@@ -409,6 +409,21 @@ fn a_time_that_follows_from_a_duration_is_only_as_precise_as_its_parts() {
 }
 
 #[test]
+fn decimal_times_next_to_a_duration_are_seconds_unless_they_suit_milliseconds() {
+    let log = |field: &str, rows: &str| format!("client,op,key,value,start,{field}\n{rows}");
+    let rows = "a,put,x,v1,0.105,12.5U\na,put,x,v2,0.405,14.25U\nb,get,x,v1,TIME,8.75U\n";
+    for (field, unit) in [("latency_ms", ""), ("latency", "ms")] {
+        let rows = rows.replace('U', unit);
+        assert_with_conversion(&log(field, &rows.replace("TIME", "0.410")), REGISTER, Holds);
+        assert_with_conversion(&log(field, &rows.replace("TIME", "0.605")), REGISTER, Violated);
+    }
+
+    let rows = "a,put,x,v1,105.5,12.5\na,put,x,v2,120.5,14.25\nb,get,x,v1,125.5,8.75\n";
+    let error = import(&log("latency_ms", rows), "").unwrap_err();
+    assert!(error.contains("--time-unit"), "{error}");
+}
+
+#[test]
 fn rounded_times_do_not_make_a_client_overlap_itself() {
     for time in ["start_ms", "end_ms"] {
         let rows = "a,put,x,v1,5,0.1\na,put,x,v2,5,0.4\na,get,x,v2,5,0.2\na,put,x,v3,8,0.2\na,get,x,?,11,0.2\n";

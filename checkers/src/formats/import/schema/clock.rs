@@ -227,13 +227,13 @@ impl Clock {
         let Some(cell) = slots.cell(Role::Duration).filter(|cell| !is_never(&cell.value)) else { return Ok(None) };
         if let Some(text) = cell.value.as_name()
             && let Ok(duration) = text.parse::<jiff::SignedDuration>()
-            && !matches!(self.scale, Some(Scale::Numbers(_, Basis::Assumed | Basis::Decimals)))
+            && !matches!(self.scale, Some(Scale::Numbers(_, Basis::Assumed)))
         {
             return Ok(u64::try_from(duration.as_nanos()).ok());
         }
 
         let unit = match (unit_in_field_name(cell, mapping).or(self.user_unit), self.scale) {
-            (Some(_), Some(Scale::Numbers(_, Basis::Assumed | Basis::Decimals))) => {
+            (Some(_), Some(Scale::Numbers(_, Basis::Assumed))) => {
                 return syntax_error(
                     cell.at,
                     "this duration has a unit, but the times have none\nhelp: give it with --time-unit",

@@ -4,7 +4,7 @@
 //! A field without a role is left over. [`crate::formats::import::schema::audit`] checks that no
 //! leftover field could change the verdict.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::profile::Sample;
 use crate::datatypes::locks;
@@ -426,8 +426,47 @@ impl Mapping {
             {
                 Some(Scale::Numbers(unit, Basis::Durations))
             }
+            // Seconds would make each operation too short, and so could cause a false violation.
+            (Some(Scale::Numbers(unit, Basis::Decimals)), None)
+                if self.suggests_milliseconds(fields, sample, field) =>
+            {
+                Some(Scale::Numbers(unit, Basis::Assumed))
+            }
             (scale, None) => scale,
         }
+    }
+
+    /// Returns whether each client has time for its operations if the field `time` is in milliseconds. With times in
+    /// seconds, that would need pauses that are 500 times as long as the operations.
+    fn suggests_milliseconds(&self, fields: &Fields, sample: &Sample, time: usize) -> bool {
+        let (Some(process), Some(duration)) = (self.fields(Role::Process).next(), self.fields(Role::Duration).next())
+        else {
+            return false;
+        };
+        let length = |row: &Row, field: usize, unit: Option<TimeUnit>| {
+            let value = decimal_point(row.get(field)?, row.has_decimal_comma);
+            match value.as_name().and_then(|text| text.parse::<jiff::SignedDuration>().ok()) {
+                Some(length) => u64::try_from(length.as_nanos()).ok(),
+                None => in_unit(Stamp::parse(&value)?, unit?),
+            }
+        };
+        let operation = |row: &Row| {
+            let time = length(row, time, Some(TimeUnit::Milliseconds))?;
+            Some((time, length(row, duration, split_unit(&fields.all[duration].word).1)?))
+        };
+
+        let mut latest = BTreeMap::new();
+        let mut has_pair = false;
+        for row in &sample.rows {
+            let (Some(client), Some((time, length))) = (row.get(process), operation(row)) else { continue };
+            let Some((previous_time, previous_length)) = latest.insert(client, (time, length)) else { continue };
+            // The time is either the start or the end, and it may be rounded.
+            if time.abs_diff(previous_time) < length.min(previous_length) / 2 {
+                return false;
+            }
+            has_pair = true;
+        }
+        has_pair
     }
 
     /// Returns the unit in which the times agree with a field of durations whose unit is known.
