@@ -8,18 +8,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use hearsay_checkers::{Needs, find};
 use hearsay_core::NodeId;
 use hearsay_faults::{ActiveFaults, Endpoint, Target};
-use hearsay_workloads::{Expectation, WorkloadSpec, stream};
+use hearsay_workloads::{Expectation, Level, WorkloadSpec, stream};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 
-use crate::campaign::{Campaign, FaultKind, Variant};
+use crate::campaign::{Campaign, FaultKind, Swarm, Variant};
 use crate::diagnostic::Diagnostic;
 use crate::make::unchecked_plan;
+use crate::swarm::level_choices;
 use crate::targets::{Cluster, count};
+use crate::zones::Zone;
 use crate::{Fault, Plan, PlannedFault, members_at_end, separates_nodes};
 
 /// The number of samples from which a fault is chosen, or by which the sizes of a variant are estimated.
 const SAMPLES: u64 = 16;
+
+/// A message and its help.
+type Problem = (String, &'static str);
 
 /// The reason why a system cannot be tested under a fault that is never healed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -41,7 +46,7 @@ pub enum LastingError {
     Level {
         /// The name of the level.
         level: String,
-        /// The number of lost nodes.
+        /// The largest number of lost replicas of a key.
         lost: usize,
         /// The number of replicas of a key.
         replication: u8,
@@ -56,7 +61,7 @@ impl LastingError {
             LastingError::Model(_) => "remove the model from `expect`",
             LastingError::NoServer => "let the fault affect fewer nodes",
             LastingError::Level { .. } => {
-                "lose one node, or raise `replication`; the level must not need every replica or count zones"
+                "lose fewer replicas, raise `replication`, or use a level that the remaining replicas can meet"
             }
         }
     }
@@ -129,19 +134,49 @@ impl Plan {
         }
 
         // The guarantees of Hearsay's node allow for the loss of one copy of a value.
-        let replication = self.cluster.replication;
         if !self.abilities().has_known_protocol || self.workload.kind().is_fully_replicated() {
             return Ok(());
         }
         let load = self.workload.load();
         let mut levels =
             [load.read_level, load.write_level].into_iter().chain(load.read_primaries).chain(load.write_primaries);
-        let is_unavailable = |needed: usize| needed + lost.len() > replication.into();
-        let can_lose_all_copies = |needed: usize| lost.len() > 1 && needed <= lost.len();
-        let is_endangered = |needed: usize| is_unavailable(needed) || can_lose_all_copies(needed);
-        match levels.find(|level| level.replicas(replication).is_none_or(|needed| is_endangered(needed.into()))) {
-            Some(level) => Err(LastingError::Level { level: level.to_string(), lost: lost.len(), replication }),
-            None => Ok(()),
+        levels.try_for_each(|level| self.check_level(level, &lost))
+    }
+
+    /// Returns the lost and the total number of a key's replicas in each zone, or nothing if keys ignore zones.
+    fn losses_by_zone(&self, lost: &BTreeSet<NodeId>) -> Vec<(usize, u8)> {
+        let loss = |zone: &Zone| {
+            let nodes = zone.nodes.iter().filter(|node| lost.contains(node)).count();
+            zone.replication.map(|replication| (nodes.min(replication.into()), replication))
+        };
+        self.zones.list.iter().filter_map(loss).collect()
+    }
+
+    /// Checks that the remaining replicas of every key can meet a level, and keep a copy of its writes.
+    fn check_level(&self, level: Level, lost: &BTreeSet<NodeId>) -> Result<(), LastingError> {
+        let check = |needed: u8, lost: usize, replication: u8| {
+            let is_unavailable = usize::from(needed) + lost > replication.into();
+            let can_lose_all_copies = lost > 1 && usize::from(needed) <= lost;
+            if is_unavailable || can_lose_all_copies {
+                return Err(LastingError::Level { level: level.to_string(), lost, replication });
+            }
+            Ok(())
+        };
+
+        let zones = self.losses_by_zone(lost);
+        if let Some(level) = level.by_zone() {
+            let mut zones = zones.into_iter();
+            return zones.try_for_each(|(lost, factor)| check(level.replicas(factor, true), lost, factor));
+        }
+        let replication = self.cluster.replication;
+        let lost = if zones.is_empty() { lost.len() } else { zones.iter().map(|(lost, _)| lost).sum() };
+        level.replicas(replication).map_or(Ok(()), |needed| check(needed, lost.min(replication.into()), replication))
+    }
+
+    /// Forgets the fault that is never healed if the plan no longer has it.
+    pub fn remove_unused_lasting_fault(&mut self) {
+        if self.lasting_index().is_none() {
+            self.lasting_fault = None;
         }
     }
 
@@ -151,10 +186,29 @@ impl Plan {
         let PlannedFault { id, fault, .. } = &self.faults[index];
         match self.can_outlive(fault) {
             _ if index + 1 < self.faults.len() => Some(format!("{id} is never healed, so it must be the last fault")),
-            // The size of a fault can depend on the seed, and a run skips a fault that is too large.
+            // The size of a fault can depend on the seed, and a run that skips the fault is `unknown`.
             Ok(()) | Err(LastingError::NoServer | LastingError::Level { .. }) => None,
             Err(error) => Some(format!("{id} is never healed, but {error}")),
         }
+    }
+
+    /// Returns the problem of the first of `faults` that cannot be the last fault of this plan.
+    fn problem_of(&self, faults: &[Fault]) -> Option<Problem> {
+        let members = members_at_end(self);
+        // The steps of a scenario can promote any node, and so can the operator of a pair. If zones hold the replicas,
+        // only the levels decide.
+        let counts_replicas = !self.zones.factors().is_empty() && !self.workload.kind().is_fully_replicated();
+        let needs_majority = !self.is_scenario() && !counts_replicas;
+        faults.iter().find_map(|fault| {
+            let lost = lost_nodes(fault, &members, |_| ()).len();
+            let lacks_majority = needs_majority && lost > 1 && 2 * lost >= members.len();
+            let (reason, help) = match self.can_outlive(fault) {
+                Err(error) => (error.to_string(), error.help()),
+                Ok(()) if lacks_majority => ("no majority would remain".to_owned(), "let the fault affect a minority"),
+                Ok(()) => return None,
+            };
+            Some((format!("the fault `{}` cannot last until the end: {reason}", fault.title()), help))
+        })
     }
 
     /// Samples a fault among the members that the other faults leave.
@@ -189,7 +243,11 @@ impl Plan {
             let kind = kinds.choose(rng)?;
             Some((kind, self.sample_lasting(kind, *kind.variants.choose(rng)?, rng)))
         };
-        let samples = Vec::from_iter((0..SAMPLES).map_while(sample));
+        let mut samples = Vec::from_iter((0..SAMPLES).map_while(sample));
+        // The size of a fault can depend on the seed.
+        if samples.iter().any(|(_, fault)| self.can_outlive(fault).is_ok()) {
+            samples.retain(|(_, fault)| self.can_outlive(fault).is_ok());
+        }
         let choice = samples.iter().find(|(_, fault)| !self.hides_repair(fault)).or(samples.first());
         let Some((kind, fault)) = choice.cloned() else { return };
 
@@ -206,26 +264,69 @@ impl Plan {
 }
 
 impl Campaign {
-    /// Returns the problem of a fault that is never healed, if the campaign is valid otherwise.
+    /// Returns the problem of a fault that is never healed, if the campaign is valid otherwise. Every cluster and every
+    /// level that `swarm` can select must outlive the fault.
     pub(crate) fn lasting_problem(&self) -> Option<Diagnostic> {
         let plan = unchecked_plan(self, 0);
-        let members = members_at_end(&plan);
-        let kinds = self.faults.iter().flat_map(|schedule| &schedule.lasting);
-        let variants = kinds.flat_map(|kind| kind.variants.iter().map(move |variant| (kind, *variant)));
-        let samples = variants.flat_map(|it| (0..SAMPLES).map(move |seed| (it, stream(seed, "lasting-fault", 0))));
-        let samples = samples.map(|((kind, variant), mut rng)| plan.sample_lasting(kind, variant, &mut rng));
+        let faults = self.sample_lasting_faults(&plan);
+        if let Some((message, help)) = plan.problem_of(&faults) {
+            return Some(Diagnostic::new(message, help));
+        }
 
-        samples.chain(plan.lasting_index().map(|index| plan.faults[index].fault.clone())).find_map(|fault| {
-            // The steps of a scenario can promote any node, and so can the operator of a pair.
-            let lost = lost_nodes(&fault, &members, |_| ()).len();
-            let lacks_majority = !plan.is_scenario() && lost > 1 && 2 * lost >= members.len();
-            let (reason, help) = match plan.can_outlive(&fault) {
-                Err(error) => (error.to_string(), error.help()),
-                Ok(()) if lacks_majority => ("no majority would remain".to_owned(), "let the fault affect a minority"),
-                Ok(()) => return None,
-            };
-            Some(Diagnostic::new(format!("the fault `{}` cannot last until the end: {reason}", fault.title()), help))
+        // The audit of the campaign refuses the sizes that zones determine.
+        let nodes = self.swarm.nodes.filter(|_| self.zones.is_empty());
+        // The share of a minority depends on whether the number of nodes is even.
+        let sizes = nodes.map(|(lower, upper)| BTreeSet::from([lower, upper.min(lower + 1), upper]));
+        sizes.unwrap_or([self.nodes()].into()).into_iter().find_map(|nodes| {
+            let (settings, (message, _)) = self.swarm_problem(nodes)?;
+            let help = format!("`swarm` allows {settings}; narrow its choices, or remove `faults.lasting`");
+            Some(Diagnostic::new(message, &help))
         })
+    }
+
+    /// Returns the settings with which a cluster of `nodes` cannot outlive a fault, and the problem.
+    fn swarm_problem(&self, nodes: u16) -> Option<(String, Problem)> {
+        let Swarm { read_levels, write_levels, replication, .. } = &self.swarm;
+        if self.swarm.nodes.is_none() && replication.is_none() && read_levels.is_empty() && write_levels.is_empty() {
+            return None;
+        }
+        let replication = replication.filter(|_| self.zones.factors().is_empty());
+        let (lower, upper) = replication.unwrap_or((self.cluster.replication, self.cluster.replication));
+        let mut campaign = self.clone();
+        campaign.cluster.members = (1..=nodes).map(NodeId).collect();
+        campaign.cluster.replication = lower;
+        let mut plan = unchecked_plan(&campaign, 0);
+        let faults = self.sample_lasting_faults(&plan);
+
+        for replication in (lower..=upper).filter(|replication| u16::from(*replication) <= nodes) {
+            plan.cluster.replication = replication;
+            for read in level_choices(read_levels, self.workload.read_level(), replication) {
+                for write in level_choices(write_levels, self.workload.write_level(), replication) {
+                    let load = plan.workload.load_mut();
+                    load.read_level = read;
+                    load.write_level = write;
+                    if let Some(problem) = plan.problem_of(&faults) {
+                        let size = format!("{nodes} nodes with replication {replication}");
+                        return Some((format!("{size}, reads at {read} and writes at {write}"), problem));
+                    }
+                }
+            }
+        }
+        None
+    }
+
+    /// Returns the fault of a plan that is never healed, and samples of the campaign's other choices.
+    fn sample_lasting_faults(&self, plan: &Plan) -> Vec<Fault> {
+        let mut faults = Vec::new();
+        for kind in self.faults.iter().flat_map(|schedule| &schedule.lasting) {
+            for variant in &kind.variants {
+                let sample = |seed| plan.sample_lasting(kind, *variant, &mut stream(seed, "lasting-fault", 0));
+                faults.extend((0..SAMPLES).map(sample));
+            }
+        }
+        faults.extend(plan.lasting_index().map(|index| plan.faults[index].fault.clone()));
+        faults.dedup();
+        faults
     }
 }
 
@@ -271,6 +372,43 @@ mod tests {
 
         plan.faults.clear();
         assert_eq!(load(&plan.to_yaml()).unwrap().lasting_fault, None);
+    }
+
+    #[test]
+    fn a_zone_loses_no_more_replicas_than_it_holds() {
+        let in_zones = |zones: &str, level: &str, fault: &str| {
+            let load = format!("workload: {{register: {{read_level: {level}, write_level: {level}}}}}");
+            lasting(&format!("cluster: {{nodes: 9}}\nzones: {{names: [east, west, north], {zones}}}\n{load}"), fault)
+        };
+        let zone = "crash: {target: east, nodes: all}";
+        let uneven = "replication: 1, nodes: {east: [n1, n2, n3, n4, n5, n6, n7], west: [n8], north: [n9]}";
+        in_zones(uneven, "quorum", zone).unwrap();
+        in_zones("replication: 3", "quorum", zone).unwrap();
+        in_zones("replication: 3", "local-quorum", "crash: {nodes: one}").unwrap();
+        for (result, message) in [
+            (in_zones("replication: 1", "all", zone), "loss of 1 of 3 replicas"),
+            (in_zones("replication: 3", "local-quorum", zone), "loss of 3 of 3 replicas"),
+            (in_zones("replication: 2", "each-quorum", "crash: {nodes: one}"), "loss of 1 of 2 replicas"),
+        ] {
+            assert!(result.as_ref().is_err_and(|error| error.contains(message)), "{message}: {:?}", result.err());
+        }
+    }
+
+    #[test]
+    fn every_choice_of_a_swarm_must_outlive_the_fault() {
+        let swarm = |bounds: &str, fault: &str| lasting(&format!("{OWN}\nswarm: {{{bounds}}}"), fault);
+        let one = "crash: {nodes: one}";
+        swarm("nodes: [3, 7], replication: [3, 5], write_level: [one, quorum]", one).unwrap();
+        for (result, message) in [
+            (
+                swarm("write_level: [quorum, all]", one),
+                "`swarm` allows 5 nodes with replication 3, reads at quorum and writes at all",
+            ),
+            (swarm("read_level: [all]", one), "reads at all"),
+            (swarm("replication: [2, 3]", one), "loss of 1 of 2 replicas"),
+        ] {
+            assert!(result.as_ref().is_err_and(|error| error.contains(message)), "{message}: {:?}", result.err());
+        }
     }
 
     #[test]

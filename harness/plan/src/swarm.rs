@@ -91,11 +91,11 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
     let kind = sampled.workload.kind();
     let register = sampled.workload.load_mut();
     register.value_bytes = size("swarm-value", swarm.value_bytes, register.value_bytes);
-    let fitting = |levels: &[Level]| -> Vec<Level> {
-        levels.iter().copied().filter(|level| level.exceeds(cluster.replication).is_none()).collect()
+    let level = |purpose: &str, levels: &[Level], configured: Level| {
+        choose(&level_choices(levels, configured, cluster.replication), seed, purpose).unwrap_or(configured)
     };
-    register.read_level = choose(&fitting(&swarm.read_levels), seed, "swarm-read").unwrap_or(register.read_level);
-    register.write_level = choose(&fitting(&swarm.write_levels), seed, "swarm-write").unwrap_or(register.write_level);
+    register.read_level = level("swarm-read", &swarm.read_levels, register.read_level);
+    register.write_level = level("swarm-write", &swarm.write_levels, register.write_level);
 
     let count = |purpose: &str, (lower, upper): (u32, u32)| {
         u32::try_from(number(purpose, (lower.into(), upper.into()))).expect("the sample is within its bounds")
@@ -141,6 +141,12 @@ fn sample_campaign(campaign: &Campaign, seed: u64) -> Campaign {
         *expectation = Expectation::Any;
     }
     sampled
+}
+
+/// Returns the listed levels that fit a replication factor, or else the configured level.
+pub(crate) fn level_choices(listed: &[Level], configured: Level, replication: u8) -> Vec<Level> {
+    let fitting = Vec::from_iter(listed.iter().copied().filter(|level| level.exceeds(replication).is_none()));
+    if fitting.is_empty() { vec![configured] } else { fitting }
 }
 
 /// Returns a random element, or `None` if there are none.

@@ -182,7 +182,11 @@ impl<'a> State<'a> {
         let fixed = self.active.iter().filter(|other| !has_moving_target(&other.id) && !has_moving_target(&planned.id));
         let conflict = fixed.into_iter().find_map(|other| conflict(other, planned));
 
-        if !crate::script::ends_at_once(&planned.fault, self.plan.subject.as_ref()) {
+        // The remaining nodes must recover from a fault that is never healed, so it does not count as active.
+        if self.plan.lasting_fault.as_deref() == Some(id) {
+            let message = || "a fault that is never healed cannot begin while another fault is active".to_owned();
+            require(self.active.is_empty(), message, "add a `heal` step before this step")?;
+        } else if !crate::script::ends_at_once(&planned.fault, self.plan.subject.as_ref()) {
             self.active.push(planned);
         }
         planned.fault.processes().into_iter().try_for_each(|node| match planned.fault.changes_ring() {
