@@ -202,7 +202,12 @@ impl<'a> Search<'a> {
 
     /// Tries `count` plans, accepts the first that reproduces the anomaly, and returns its index.
     fn accept_first_plan(&mut self, count: usize, make: &(dyn Fn(usize) -> Option<Plan> + Sync)) -> Option<usize> {
-        let make = |number| Some(make(number)?.changed(Plan::remove_unused_triggers));
+        let make = |number| {
+            let mut plan = make(number)?;
+            plan.remove_unused_triggers();
+            plan.remove_unused_lasting_fault();
+            Some(plan)
+        };
         let (number, plan, witness) = match self.trial.on_real_processes() {
             Some(real) => self.race(real, count, &make),
             None => self.try_in_order(count, &make),
