@@ -145,6 +145,11 @@ impl<'a> Observer<'a> {
         self.topic == Topic::Replicas && count_copies(&self.state.borrow()).is_none()
     }
 
+    /// Returns the number of replicas of a key, if the polls have shown it.
+    pub(crate) fn copies(&self) -> Option<usize> {
+        count_copies(&self.state.borrow())
+    }
+
     /// Returns whether a node has noticed the failure of a peer, or `None` if no peer has failed.
     pub(crate) fn has_noticed_failure(&self) -> Option<bool> {
         membership::has_noticed_failure(&self.state.borrow())
@@ -168,7 +173,7 @@ impl<'a> Observer<'a> {
         poll_fn(|_| self.record_faults().map_or_else(|error| Poll::Ready(Err(error)), |()| Poll::Pending)).await
     }
 
-    fn record_faults(&self) -> HarnessResult<()> {
+    pub(super) fn record_faults(&self) -> HarnessResult<()> {
         let active = self.probe.injector.active_with(|filter| filter.blocks_all());
         let ids = self.probe.injector.in_force();
         let mut planned = self.plan.faults.iter().filter(|planned| ids.contains(&planned.id));
