@@ -11,6 +11,7 @@ pub mod client;
 pub(crate) mod deadline;
 pub(crate) mod environment;
 mod final_state;
+mod half_connected;
 mod load_end;
 mod nemesis;
 mod observer;
@@ -42,6 +43,7 @@ use client::steps::{CommandEnd, Copies, NO_VALUE, StepRequest, StepResponse};
 use client::{CallError, FOREIGN_VALUE, Failover, decode_value, entries_of_node, looks_at_node};
 use deadline::{Clock, Deadline, Pauses};
 use environment::{Environment, alongside, before, unless_ended};
+use half_connected::HalfConnected;
 use load_end::Stage;
 use nemesis::{Nemesis, ScheduleEnd};
 use observer::{Observer, inspect};
@@ -150,8 +152,15 @@ async fn execute<'a>(
     let mut sampled = Ok(());
     let phases = async {
         let observer = Observer::new(run.context());
-        let end = run.load_under_faults(observer.as_ref(), outcome).await?;
-        run.compare_replicas(observer.as_ref(), outcome).await?;
+        let mut watched = Ok(());
+        let watch = async { watched = half_connected::watch(run.context(), observer.as_ref()).await };
+        let load = async {
+            let end = run.load_under_faults(observer.as_ref(), outcome).await?;
+            run.compare_replicas(observer.as_ref(), outcome).await.map(|()| end)
+        };
+        let end = alongside(watch, load).await?;
+        watched?;
+        outcome.notes.extend(probe.half_connected.borrow().notes());
         // The readers would use nodes that have never joined.
         if end == ScheduleEnd::Incomplete { Err(Stop::Ended) } else { run.final_reads(outcome).await }
     };
@@ -294,6 +303,7 @@ impl<'a> Execution<'a> {
 
     async fn final_reads(&self, outcome: &mut RunOutcome) -> Result<(), Stop> {
         self.environment.phase(self.plan.workload.command().map_or("final reads", |_| "final checks"), None);
+        unless_ended(self.environment, half_connected::add_final_readers(self.context())).await;
         let from = self.now();
         let read = unless_ended(self.environment, self.environment.final_reads()).await.transpose()?;
         outcome.phases.extend(read.map(|()| Phase { name: PHASE.to_owned(), from, to: self.now() }));

@@ -258,6 +258,11 @@ impl Service {
         self.progress.values().filter(|progress| progress.serving.contains(&node)).count()
     }
 
+    /// Returns whether a node has had operations, and the latest of each kind has failed.
+    pub(crate) fn refuses_all(&self, node: NodeId) -> bool {
+        self.kinds_served_by(node) == 0 && self.progress.values().any(|progress| progress.latest.contains_key(&node))
+    }
+
     /// Returns whether fewer nodes serve some kind of operation than in the warm-up.
     pub(crate) fn is_refused(&self) -> bool {
         self.progress.iter().any(|(kind, progress)| progress.is_refused(&self.baselines[kind]))

@@ -3,6 +3,7 @@
 
 pub mod final_reads;
 pub mod load;
+mod loss;
 pub mod non_members;
 pub(crate) mod polls;
 pub(crate) mod roles;
@@ -13,6 +14,7 @@ use hearsay_faults::Fault;
 use hearsay_plan::Plan;
 
 pub(crate) use load::{ClientSettings, Load, is_scanned, keys_of, node_level, reads_through_replicas, spread};
+pub(crate) use loss::Loss;
 pub(crate) use non_members::{NonMembers, all_nodes, left_before};
 pub(crate) use polls::{
     HINTS_DRAINED, Topic, checked_nodes, checks_agreement, examines_end, is_opaque, may_stop_nodes, polled_nodes,

@@ -5,8 +5,10 @@
 use std::collections::BTreeSet;
 
 use hearsay_core::NodeId;
-use hearsay_faults::{ActiveFaults, Endpoint, Fault};
+use hearsay_faults::Fault;
 use hearsay_plan::Plan;
+
+use super::Loss;
 
 /// Returns the plan's initial members and spare nodes.
 pub fn all_nodes(plan: &Plan) -> BTreeSet<NodeId> {
@@ -20,6 +22,7 @@ pub fn all_nodes(plan: &Plan) -> BTreeSet<NodeId> {
 pub struct NonMembers {
     nodes: BTreeSet<NodeId>,
     changes: bool,
+    /// The nodes that such a fault has affected, including those that are still members.
     lost: BTreeSet<NodeId>,
     /// The lost nodes whose packets still reach a member, directly or through each other.
     audible: BTreeSet<NodeId>,
@@ -42,19 +45,11 @@ impl NonMembers {
         }
     }
 
-    /// Removes the nodes that a fault makes unusable from the `members`.
-    pub(crate) fn lose(&mut self, lost: &BTreeSet<NodeId>, fault: &Fault, members: &[NodeId]) {
-        let ActiveFaults { down, blocked, .. } = ActiveFaults::combined([fault]);
-        let mut unheard = Vec::from_iter(lost.difference(&down).copied());
-        let mut receivers = Vec::from_iter(members.iter().copied().filter(|node| !lost.contains(node)));
-        while let Some(receiver) = receivers.pop() {
-            let is_heard = |node: &mut NodeId| !blocked.contains(&(Endpoint::Node(*node), Endpoint::Node(receiver)));
-            let heard = Vec::from_iter(unheard.extract_if(.., is_heard));
-            self.audible.extend(&heard);
-            receivers.extend(heard);
-        }
-        self.nodes.extend(lost);
-        self.lost.extend(lost);
+    /// Removes the nodes that a fault has affected until the end, except for the `retained` nodes.
+    pub(crate) fn lose(&mut self, loss: &Loss, retained: &BTreeSet<NodeId>) {
+        self.nodes = &(&self.nodes | &loss.affected) - retained;
+        self.lost.clone_from(&loss.affected);
+        self.audible = loss.audible();
     }
 
     pub(crate) fn lost(&self) -> &BTreeSet<NodeId> {

@@ -49,9 +49,10 @@ pub(crate) struct PaceState {
     pub(crate) held_since: Option<u64>,
     /// In a scenario, the planned time of the current step in milliseconds. It decides which nodes are members.
     pub(crate) step_ms: Option<u64>,
-    /// The nodes that a fault has made unusable until the end, and the servers that take their operations.
-    lost: BTreeSet<NodeId>,
-    remaining: Vec<NodeId>,
+    /// The nodes that a fault has made unusable until the end, and that get no final reads.
+    pub(crate) lost: BTreeSet<NodeId>,
+    /// The servers that take the operations of each node that no longer gets any.
+    pub(crate) substitutes: BTreeMap<NodeId, Vec<NodeId>>,
     /// The spare nodes of a subject that have never been ready, and the members that can take their operations.
     pub(crate) unready: BTreeSet<NodeId>,
     pub(crate) servers: Vec<NodeId>,
@@ -117,12 +118,6 @@ impl PaceState {
         self.held_since = self.held_since.or((!runs).then_some(now));
     }
 
-    /// Sends all later operations for the `lost` nodes to the `remaining` servers.
-    pub(crate) fn lose(&mut self, lost: &BTreeSet<NodeId>, remaining: Vec<NodeId>) {
-        self.lost.clone_from(lost);
-        self.remaining = remaining;
-    }
-
     /// Moves an operation away from a spare node that is not ready, unless no other node is.
     pub(super) fn avoid_unready(&self, operation: &mut PlannedOperation) {
         if self.unready.contains(&operation.node) {
@@ -152,8 +147,8 @@ impl PaceState {
         if let Some((coordinators, planned_ms)) = self.coordinators.as_ref().zip(self.step_ms.or(delayed_ms)) {
             coordinators.redirect(planned_ms, &mut operation.node);
         }
-        if self.lost.contains(&operation.node) && !self.remaining.is_empty() {
-            operation.node = self.remaining[operation.client as usize % self.remaining.len()];
+        if let Some(servers) = self.substitutes.get(&operation.node).filter(|servers| !servers.is_empty()) {
+            operation.node = servers[operation.client as usize % servers.len()];
         }
     }
 }

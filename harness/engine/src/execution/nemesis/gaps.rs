@@ -175,8 +175,8 @@ impl Nemesis<'_> {
         }
     }
 
-    /// Reports the faults that were never injected and leave a part of the campaign untested: every upgrade, and any
-    /// other fault if none of its kind took effect.
+    /// Reports the faults that were never injected and leave a part of the campaign untested: every upgrade, the
+    /// fault that is never healed, and any other fault if none of its kind took effect.
     fn report_untested_faults(&self, outcome: &mut RunOutcome) {
         let Nemesis { ledger, triggers, .. } = self;
         let kind = |index: usize| match self.fault(index) {
@@ -190,7 +190,8 @@ impl Nemesis<'_> {
             if triggers.has(index) || ledger.unavailable.contains(&index) {
                 continue;
             }
-            if matches!(self.fault(index), Fault::Upgrade { .. }) || covered.insert(kind(index)) {
+            let is_unique = matches!(self.fault(index), Fault::Upgrade { .. }) || self.is_lasting(index);
+            if is_unique || covered.insert(kind(index)) {
                 let help = ledger.obstacles.get(&index).map(|it| format!("; {}", it.help())).unwrap_or_default();
                 let FaultReport { id, name, bit_evidence, .. } = report;
                 let message = format!("{id} ({name}) was not tested, because it was {bit_evidence}{help}");

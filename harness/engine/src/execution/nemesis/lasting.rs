@@ -1,20 +1,22 @@
 //! Executes the fault that is never healed.
 //!
 //! For the rest of the run, the nodes that it makes unusable count as former members, and the fault no longer counts as
-//! active. The clients, the probes, the polls and the final reads therefore use only the remaining nodes.
+//! active. The clients, the probes, the polls and the final reads therefore use only the remaining nodes, and the
+//! [half-connected](crate::execution::half_connected) nodes that still serve.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use hearsay_core::NodeId;
-use hearsay_faults::{ActiveFaults, Endpoint, Fault, HarnessResult};
+use hearsay_faults::HarnessResult;
 use hearsay_plan::lost_nodes;
 use hearsay_support::NS_PER_MS;
 
 use super::Nemesis;
-use crate::facts::RecoveryFacts;
+use crate::execution::half_connected::{HalfConnected, answering};
 use crate::record::SECOND;
-use crate::schedule::list;
+use crate::schedule::{Loss, Topic, list};
 
 /// The time for which a partition drops packets before its evidence is taken.
 const EVIDENCE_TIME: u64 = SECOND;
@@ -35,21 +37,39 @@ impl Nemesis<'_> {
         Ok(())
     }
 
+    /// Lets the cluster complete the recovery from the earlier steps, for which it may need the node that it will lose.
+    pub(super) async fn prepare_lasting_step(&mut self, index: usize, limit: u64) {
+        // A trigger aims at a moment of its own.
+        if self.triggers.has(index) {
+            return;
+        }
+        self.wait_until(self.begin_wait(0), u64::MAX, |nemesis| nemesis.verifications.is_empty()).await;
+        if self.plan.abilities().reports_status && !self.ledger.reports.is_empty() {
+            // The probes after the last step report a cluster that never recovers.
+            let probe = self.probe;
+            self.wait_for(self.begin_wait(0), probe.wait_until_healthy(Duration::from_nanos(limit))).await;
+        }
+    }
+
     /// Decides which nodes remain after the injected fault at `index`, and gives up the others.
     pub(super) async fn abandon(&mut self, index: usize) -> HarnessResult<()> {
-        let lost = self.choose_lost_nodes(index).await;
+        let affected = self.choose_lost_nodes(index).await;
         let primitives = self.environment.primitives();
-        let members = self.probe.members();
+        // A node may stop itself when it has been cut off for long.
+        affected.iter().try_for_each(|node| primitives.may_end(*node, true))?;
+
         let fault = self.fault(index).clone();
+        let mut report = self.ledger.reports.get(&index).expect("an injected fault has a report").clone();
+        let since = self.recovery_waits.replicated_until.or(report.from).unwrap_or(0).saturating_sub(SECOND);
+        let copies = self.observer.filter(|_| self.plan.has_local_reads()).and_then(|observer| observer.copies());
+        let mut nodes = HalfConnected::new(Loss::new(&fault, &self.probe.members(), affected), copies, since);
+        self.find_serving_nodes(&mut nodes).await;
+
         let id = &self.plan.faults[index].id;
         let evidence = self.probe.injector.abandon(primitives, id).await?;
-        self.probe.non_members.borrow_mut().lose(&lost, &fault, &members);
-        // A node may stop itself when it has been cut off for long.
-        lost.iter().try_for_each(|node| primitives.may_end(*node, true))?;
-        let servers = self.probe.members().into_iter().filter(|node| self.plan.serves_clients(*node));
-        if let Some(pace) = self.environment.pace() {
-            pace.state().lose(&lost, servers.collect());
-        }
+        let lost = nodes.publish(self.context());
+        let retained = &nodes.loss.affected - &lost;
+        self.probe.half_connected.replace(nodes);
         if let Some(preloader) = self.preloader {
             preloader.note_lost_disk(0);
         }
@@ -58,22 +78,50 @@ impl Nemesis<'_> {
         self.resume_calm();
         self.update_failover();
         self.environment.fault_ends(id);
-        let mut report = self.ledger.reports.remove(&index).expect("an injected fault has a report");
         report.bit = evidence.as_ref().unwrap_or(&injected).bit == Some(true);
         report.bit_evidence = fault.effect_summary(&injected, evidence.as_ref());
         // The probes after the last fault verify the remaining nodes.
         report.healed = true;
-        report.heal_evidence = format!("never; the run continues without {}", list(lost.iter()));
+        report.heal_evidence = "never".to_owned();
+        if !lost.is_empty() {
+            report.heal_evidence += &format!("; the run continues without {}", list(lost.iter()));
+        }
+        if !retained.is_empty() {
+            report.heal_evidence += &format!("; the run still judges {}", list(retained.iter()));
+        }
         self.log(&report, "last", evidence.as_ref(), Some(&report.heal_evidence))?;
-
-        let since = self.recovery_waits.replicated_until.or(report.from).unwrap_or(0);
-        let mut facts = self.environment.facts();
-        let facts = facts.recovery.get_or_insert_default();
-        facts.unreplicated = since.saturating_sub(SECOND)..self.now();
-        facts.lost = lost;
-        note_stale_replicas(facts, &fault, &members);
         self.ledger.reports.insert(index, report);
         Ok(())
+    }
+
+    /// Finds the half-connected nodes of a subject that still serve.
+    async fn find_serving_nodes(&mut self, nodes: &mut HalfConnected) {
+        // Hearsay's own nodes are killed instead, a view may drop the other end of a broken link, and the user's
+        // programs choose their nodes themselves.
+        let has_views = Topic::from_plan(self.plan) == Some(Topic::Views);
+        if self.plan.abilities().reports_status || has_views || self.plan.workload.command().is_some() {
+            return;
+        }
+        let context = self.context();
+        nodes.candidates = nodes.retained(context, &nodes.loss.affected);
+        if nodes.candidates.is_empty() {
+            return;
+        }
+        let probes = answering(context, &nodes.candidates);
+        nodes.serving = self.wait_for(self.begin_wait(0), probes).await.unwrap_or_default();
+
+        let Some(pace) = self.environment.pace() else { return };
+        let service = &pace.state().service;
+        let kinds = nodes.loss.remaining.iter().map(|node| service.kinds_served_by(*node)).max().unwrap_or(0);
+        for node in nodes.serving.clone() {
+            if service.refuses_all(node) && kinds > 0 {
+                // The probes are easier than the requests of the workload, so they do not show the service.
+                nodes.candidates.remove(&node);
+                nodes.serving.remove(&node);
+            } else if service.kinds_served_by(node) >= kinds {
+                nodes.used.insert(node);
+            }
+        }
     }
 
     /// A broken link has two ends, and the system decides which of them keeps working.
@@ -99,19 +147,4 @@ impl Nemesis<'_> {
         };
         lost_nodes(&fault, &members, rank)
     }
-}
-
-/// Records the ways in which a client can still read from a lost node that is cut off from another member.
-fn note_stale_replicas(facts: &mut RecoveryFacts, fault: &Fault, members: &[NodeId]) {
-    let ActiveFaults { down, blocked, .. } = ActiveFaults::combined([fault]);
-    let connects = |node: &NodeId, other: Endpoint| {
-        !blocked.contains(&(Endpoint::Node(*node), other)) && !blocked.contains(&(other, Endpoint::Node(*node)))
-    };
-    let is_cut_off = |node: &&NodeId| members.iter().any(|member| !connects(node, Endpoint::Node(*member)));
-    let stale = Vec::from_iter(facts.lost.difference(&down).filter(is_cut_off).copied());
-
-    let remaining = members.iter().copied().filter(|node| !facts.lost.contains(node));
-    let is_neighbor = |node: &NodeId| stale.iter().any(|replica| connects(node, Endpoint::Node(*replica)));
-    facts.neighbors_of_lost = remaining.filter(is_neighbor).collect();
-    facts.lost_servers = stale.into_iter().filter(|node| connects(node, Endpoint::Clients)).collect();
 }

@@ -21,7 +21,7 @@ use hearsay_faults::{ActiveFaults, Evidence, Fault, Injector, Primitives, Requir
 use hearsay_plan::{Plan, Preload};
 use hearsay_workloads::DataKind;
 
-use super::{Clock, Deadline, entries_of_node, looks_at_node};
+use super::{Clock, Deadline, HalfConnected, entries_of_node, looks_at_node};
 use crate::record::ReplyError;
 use crate::schedule::{NonMembers, all_nodes};
 use convergence::Scans;
@@ -59,6 +59,8 @@ pub struct ClusterProbe<'a> {
     pub injector: Injector,
     /// The nodes that are currently not members of the cluster.
     pub(crate) non_members: RefCell<NonMembers>,
+    /// The nodes that a fault has affected until the end.
+    pub(super) half_connected: RefCell<HalfConnected>,
     /// The peers to which each node should be linked.
     neighbourhood: Neighbourhood,
     nodes: BTreeSet<NodeId>,
@@ -97,6 +99,7 @@ impl<'a> ClusterProbe<'a> {
             primitives,
             injector: Injector::default(),
             non_members: RefCell::new(NonMembers::from_plan(plan)),
+            half_connected: RefCell::default(),
             neighbourhood: Neighbourhood::from_plan(plan),
             nodes: all_nodes(plan),
             has_preload: plan.preload.is_some(),

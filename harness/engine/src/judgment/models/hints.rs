@@ -10,7 +10,7 @@ use crate::schedule::HINTS_DRAINED;
 /// Returns the verdict, unless the model or the run is of another kind.
 pub(super) fn check(run: &Run<'_>, model: &str) -> Option<Verdict> {
     let plan = run.plan.filter(|plan| model == HINTS_DRAINED && plan.abilities().reports_pending_work)?;
-    if !plan.lost_nodes.is_empty() {
+    if plan.lasting_index().is_some() {
         let reason = "The nodes cannot deliver their hints for a node that a lasting fault has taken.";
         return Some(Verdict::new(model).unknown(Reason::NotApplicable, reason));
     }

@@ -3,7 +3,8 @@
 //! After a partial partition that is never healed, a lost node may still answer some of the remaining nodes, which are
 //! its *neighbors*. Its replica need not converge, and a correct system that reads from one replica may choose it for a
 //! final read. Hearsay kills its own lost nodes before those reads. A subject's node keeps running, because it may be
-//! the leader.
+//! the leader. A half-connected node that still serves is judged. It counts as lost here only if the placement of the
+//! keys is unknown, because it may then be cut off from all other replicas of a key.
 //!
 //! A violation remains if a node returns a result that no neighbor has returned. It also remains if all nodes lack a
 //! write that the lost node must have.
@@ -72,8 +73,8 @@ pub(super) fn stale_lost_replica(run: &Run<'_>, verdict: &Verdict) -> Option<Ver
 
 fn withdraw(verdict: &Verdict, readers: &BTreeSet<NodeId>, advice: &str) -> Verdict {
     let reason = format!(
-        "The final reads through {} may have come from a lost node, whose replica need not converge. {advice} The \
-         reads showed this:",
+        "The final reads through {} may have come from a lost node or another replica that is cut off, and need \
+         not converge. {advice} The reads showed this:",
         list(readers.iter())
     );
     let mut withdrawn = super::cleared(verdict).unknown(Reason::Ambiguous, reason);

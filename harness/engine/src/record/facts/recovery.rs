@@ -20,7 +20,10 @@ pub struct RecoveryFacts {
     /// The nodes that a fault has made unusable until the end.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) lost: BTreeSet<NodeId>,
-    /// The remaining nodes that can read from a lost node which is cut off from another member.
+    /// The nodes that such a fault has cut off from some peers, and that still serve clients. They may refuse requests.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) retained: BTreeSet<NodeId>,
+    /// The members that can read from a replica which is cut off from another member, and need not converge.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) neighbors_of_lost: BTreeSet<NodeId>,
     /// The lost nodes that are cut off from a member, and still answer the clients.
@@ -32,6 +35,11 @@ pub struct RecoveryFacts {
 }
 
 impl super::Facts {
+    /// Returns whether a fault that is never healed allows a node to refuse its clients.
+    pub(crate) fn may_refuse(&self, node: NodeId) -> bool {
+        self.recovery.as_ref().is_some_and(|facts| facts.lost.contains(&node) || facts.retained.contains(&node))
+    }
+
     /// Returns the period whose writes may have been lost with their node.
     pub(crate) fn unreplicated(&self) -> Range<u64> {
         self.recovery.as_ref().map_or(0..0, |facts| facts.unreplicated.clone())

@@ -126,7 +126,10 @@ pub(super) async fn find_node(choice: &NodeChoice, context: Context<'_>, limit: 
 
     let role = |node: NodeId| plan.subject.as_ref().and_then(|subject| subject.role_of(node)).map(|(name, _)| name);
     let is_follower = |node: &NodeId| *node != leader && role(*node) == role(leader) && is_unaffected(probe, *node);
-    probe.members().into_iter().find(is_follower).ok_or_else(|| "a fault affects every follower".to_owned())
+    // A half-connected node may refuse requests.
+    let mut members = probe.members();
+    members.retain(|node| !probe.non_members.borrow().lost().contains(node));
+    members.into_iter().find(is_follower).ok_or_else(|| "a fault affects every follower".to_owned())
 }
 
 /// Returns whether a node is in service and reaches a majority of the members.

@@ -54,6 +54,9 @@ impl Nemesis<'_> {
 
     pub(super) async fn inject_at(&mut self, step: &Step, id: &str, at: Option<&NodeChoice>) -> HarnessResult<Effect> {
         let index = self.index_of(id);
+        if self.is_lasting(index) {
+            self.prepare_lasting_step(index, self.limit_of(step)).await;
+        }
         let aim_at = if self.triggers.has(index) { None } else { at };
         if let Err(reason) = self.aim(step, index, aim_at).await {
             return Ok(Effect::Missed(reason));

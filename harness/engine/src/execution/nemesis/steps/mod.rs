@@ -194,8 +194,9 @@ impl<'a> Nemesis<'a> {
         let active = self.probe.active();
         let is_away =
             |peer: &NodeId| active.absent.contains(peer) || active.cuts(Endpoint::Node(node), Endpoint::Node(*peer));
-        let (away, reachable): (Vec<_>, Vec<_>) =
+        let (mut away, reachable): (Vec<_>, Vec<_>) =
             self.probe.members().into_iter().filter(|it| *it != node).partition(is_away);
+        away.extend(self.probe.non_members.borrow().lost());
         if reachable.is_empty() {
             return Effect::Missed(format!("{node} could reach no peer"));
         }
