@@ -262,7 +262,9 @@ async fn items(context: Context<'_>, topic: Topic, node: NodeId, nodes: &[NodeId
 async fn scan(context: Context<'_>, nodes: &[NodeId], planned_ms: u64) -> Result<Vec<Copies>, Difference> {
     let Context { plan, environment, probe } = context;
     let kind = plan.workload.kind();
-    let is_whole = probe.injector.in_force().is_empty() && nodes.len() == probe.members().len();
+    // Hints for a lost node are never delivered.
+    let is_calm = probe.injector.in_force().is_empty() && probe.non_members.borrow().lost().is_empty();
+    let is_whole = is_calm && nodes.len() == probe.members().len();
     if is_whole && plan.cluster.stores_hints() {
         let hints = undelivered_hints(&probe.statuses(nodes.iter().copied()).await);
         hints.into_iter().next().map_or(Ok(()), |sentence| Err(Difference::Hints { sentence }))?;

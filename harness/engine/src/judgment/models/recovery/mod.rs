@@ -90,6 +90,9 @@ impl Damage<'_> {
 
         let age = seconds(self.until.saturating_sub(*to));
         let lead = match plan.lasting_fault.as_ref() == Some(id) {
+            true if plan.lost_nodes.is_empty() => {
+                format!("began at {} and was never healed. After {age}", seconds(*to))
+            }
             true => {
                 format!("left the cluster without {} at {}. After {age}", list(plan.lost_nodes.iter()), seconds(*to))
             }

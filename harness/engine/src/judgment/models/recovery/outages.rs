@@ -41,7 +41,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Outages<'a> {
     let Examination { run, plan, .. } = *examination;
     let mut spans = run.workload_spans();
     let lost_at = examination.calms.last().map_or(0, |calm| calm.time.start);
-    spans.retain(|span| span.time.end < lost_at || !plan.lost_nodes.contains(&attempt_of(span).node));
+    spans.retain(|span| span.time.end < lost_at || !run.facts.may_refuse(attempt_of(span).node));
     spans.sort_by_key(|span| span.time.end);
     let warmup_end = run.warmup_end();
 

@@ -24,7 +24,8 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>, service: &Service) 
     for span in run.spans().iter().filter(|span| span.time.start >= from) {
         let attempt = attempt_of(span);
         let Some(baseline) = service.baseline(attempt.kind).filter(|it| it.covers_key(attempt.key)) else { continue };
-        let places = [None].into_iter().chain(baseline.expects_every_key_everywhere().then_some(Some(attempt.node)));
+        let must_serve = baseline.expects_every_key_everywhere() && !run.facts.may_refuse(attempt.node);
+        let places = [None].into_iter().chain(must_serve.then_some(Some(attempt.node)));
         for place in places {
             reads.entry((place, attempt.key)).or_default().push(span);
         }
