@@ -51,6 +51,8 @@ pub struct Timing {
     pub hint_life: Option<Duration>,
     /// The time for which the transfers of an operator's repair continue after its command has returned.
     pub transfer: Duration,
+    /// The start and the end of a period in which n2 refuses its clients, as a node does that has lost a link.
+    pub refusal: Option<(Duration, Duration)>,
 }
 
 /// The behavior of a machine. The default is a machine that does everything correctly and at once.
@@ -89,6 +91,7 @@ impl Default for Timing {
             repair_interval: Duration::from_millis(500),
             hint_life: None,
             transfer: Duration::ZERO,
+            refusal: None,
         }
     }
 }
@@ -134,6 +137,7 @@ impl Case {
             repair_interval: mostly_brief(random, 25..2_000),
             transfer: Duration::ZERO,
             hint_life: None,
+            refusal: None,
         };
         let keys = spread(random, 10..10_000) as u32;
         let stalls = Stalls { interval: milliseconds(random, 5_000..60_000), length: milliseconds(random, 10..10_000) };

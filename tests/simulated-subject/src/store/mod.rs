@@ -268,7 +268,9 @@ impl Store {
 
     /// Returns whether a node is active and has its data.
     fn is_serving(&self, node: NodeId) -> bool {
-        self.is_active(node) && (self.node(node).disk.has_joined || self.has(Bug::ServesWhileJoining))
+        let refusal = self.case.timing.refusal.filter(|_| node == SECOND_NODE);
+        let refuses = refusal.is_some_and(|(from, to)| (from..to).contains(&self.now));
+        self.is_active(node) && !refuses && (self.node(node).disk.has_joined || self.has(Bug::ServesWhileJoining))
     }
 
     /// Returns whether a node can expect answers from a serving node, as a perfect failure detector would report.
