@@ -11,11 +11,14 @@ The profile `waits` combines zones, churn, slow links and short wipes, so that f
 The profile `timings` draws every timeout, limit, latency and fault length on a logarithmic scale.
 The profile `scenarios` writes steps that combine faults with zones, preloads, churn and addresses.
 The profile `subject-scenarios` writes such steps for the scorecard of the simulated subject.
-The profile `anomalies` is the exception: its campaigns expect more than the node guarantees, so that
+The profiles `lasting`, `lasting-swarms`, `lasting-scenarios` and `lasting-subject-scenarios` end with a fault that is never healed.
+The profile `lasting-anomalies` has such faults in runs that often fail, so that they can be shrunk.
+The profile `anomalies` is the other exception: its campaigns expect more than the node guarantees, so that
 tests/tests/fast/simulation/oracle can count the violations that the checkers find.
 """
 
 import argparse
+import functools
 import json
 import pathlib
 import random
@@ -492,33 +495,112 @@ def wait_campaign(seed: int, nodes_max: int) -> Section:
     }
 
 
-def lasting_campaign(seed: int, nodes_max: int) -> Section:
-    """Returns a campaign of another profile whose last fault is never healed, with levels that survive it."""
-    rng = random.Random(f"lasting {seed}")
-    profile = rng.choice([campaign, promise_campaign, promise_campaign, restore_campaign])
-    result: dict[str, Any] = profile(seed, min(nodes_max, 12))
+def outlives(level: object, losses: list[tuple[int, int]]) -> bool:
+    """Returns whether a level survives a loss, which is the lost and the total number of a key's replicas in each zone."""
+    if level not in ZONE_LEVELS:
+        losses = [(sum(lost for lost, _ in losses), sum(replicas for _, replicas in losses))]
+    for lost, replicas in losses:
+        needed = level if isinstance(level, int) else {"one": 1, "any": 1, "local-one": 1, "all": replicas}.get(str(level), replicas // 2 + 1)
+        if needed + lost > replicas or (lost > 1 and needed <= lost):
+            return False
+    return True
+
+
+def node_losses(rng: random.Random, nodes: int, has_churn: bool) -> list[Section]:
+    """Returns some faults that take one node."""
+    faults: list[Section] = [{"crash": {"nodes": "one"}}, {"partition": {"shapes": "isolate-one"}}]
+    if not has_churn:
+        faults += [{"partition": {"target": "n2", "shapes": "one-way"}}, {"partition": {"target": "n1", "from": "n3"}}]
+        faults += [{"partition": {"target": "n2", "shapes": "clients"}}]
+        if nodes >= 5:
+            faults += [{"partition": {"target": "n1", "from": ["n3", "n4"]}}]
+    return rng.sample(faults, rng.choice([1, 1, 2]))
+
+
+def zone_losses(zones: dict[str, Any], zone: str) -> list[Section]:
+    """Returns the faults that take a zone. The larger side of a partition remains."""
+    is_minority = 2 * len(zones["nodes"][zone]) < sum(map(len, zones["nodes"].values()))
+    faults: list[Section] = [{"crash": {"target": zone, "nodes": "all"}}]
+    return faults + [{"partition": {"target": zone}}] * is_minority
+
+
+def add_lasting_fault(rng: random.Random, result: dict[str, Any]) -> dict[str, Any]:
+    """Ends a campaign with a fault that is never healed, and replaces the levels that would not survive it."""
     settings = result["cluster"]
     schedule = result["faults"]
-    ((name, load),) = result["workload"].items()
-    if name in ("broadcast", "options"):
-        result["workload"], result["expect"] = {"membership": workload(rng, "membership")}, {"membership": "holds"}
+    (load,) = result["workload"].values()
     settings["replication"] = max(settings["replication"], 3)
     settings["nodes"] = max(settings["nodes"], settings["replication"] + any("retire" in kind for kind in schedule["kinds"]))
-    for key in ["read_level", "write_level", "read_primaries", "write_primaries"]:
-        if load.get(key) == "all" or (isinstance(load.get(key), int) and load[key] >= settings["replication"]):
-            load[key] = "quorum"
+    has_churn = any(name in CHURN for kind in schedule["kinds"] for name in kind)
 
-    lasting: list[Section] = [{"crash": {"nodes": "one"}}, {"partition": {"shapes": "isolate-one"}}]
-    if not any(name in CHURN for kind in schedule["kinds"] for name in kind):
-        lasting += [{"partition": {"target": "n2", "shapes": "one-way"}}, {"partition": {"target": "n1", "from": "n3"}}]
-        lasting += [{"partition": {"target": "n2", "shapes": "clients"}}]
-        if settings["nodes"] >= 5:
-            lasting += [{"partition": {"target": "n1", "from": ["n3", "n4"]}}]
-    schedule["lasting"] = [rng.choice(lasting)]
+    schedule["lasting"] = node_losses(rng, settings["nodes"], has_churn)
+    losses = [[(1, settings["replication"])]]
+    if zones := result.get("zones"):
+        factors = zones["replication"]
+        losses = [[(int(name == zone), factor) for name, factor in factors.items()] for zone in factors]
+        zone = rng.choice(list(factors))
+        entire_zone = [(factor * (name == zone), factor) for name, factor in factors.items()]
+        if not has_churn and outlives("quorum", entire_zone):
+            schedule["lasting"] = zone_losses(zones, zone)
+            losses = [entire_zone]
+
+    for direction in ["read", "write"]:
+        keys = [key for key in [f"{direction}_level", f"{direction}_primaries"] if key in load]
+        if not all(outlives(load[key], loss) for key in keys for loss in losses):
+            load |= dict.fromkeys(keys, "quorum")
+    return result
+
+
+def lasting_campaign(seed: int, nodes_max: int) -> Section:
+    """Returns a campaign of another profile whose last fault is never healed."""
+    rng = random.Random(f"lasting {seed}")
+    profile = rng.choice([campaign, promise_campaign, promise_campaign, restore_campaign, zone_campaign, zone_campaign])
+    result: dict[str, Any] = profile(seed, min(nodes_max, 12))
+    if result["workload"].keys() & {"broadcast", "options"}:
+        result["workload"], result["expect"] = {"membership": workload(rng, "membership")}, {"membership": "holds"}
     if profile is campaign:
         # A lasting fault leaves less time for the longest combinations of required faults.
         result["phases"]["faults"] = "25s"
-    return result | {"campaign": f"lasting-{seed}"}
+    elif profile is not zone_campaign and rng.random() < 1 / 3:
+        result["preload"] = {"keys": 100}
+    return add_lasting_fault(rng, result) | {"campaign": f"lasting-{seed}"}
+
+
+def lasting_swarm(seed: int, nodes_max: int) -> Section:
+    """Returns a campaign for `--swarm`, in which every choice survives the fault that is never healed."""
+    rng = random.Random(f"lasting swarm {seed}")
+    choices: Section = {
+        "nodes": [5, max(5, min(nodes_max, 7))],
+        "replication": [3, 5],
+        "read_level": ["one", "two", "quorum"],
+        "write_level": ["one", "two", "quorum"],
+        "read_repair": ["blocking", "async", "none"],
+        "hints": ["none", "coordinator"],
+        "sloppy": [True, False],
+        "reconciliation": ["merkle", "rateless"],
+        "vnodes": [1, 8],
+        "keys": [2, 20],
+    }
+    kinds: dict[str, Section] = {name: {"nodes": rng.choice(SIZES)} for name in OUTAGES}
+    kinds |= {"partition": {"shapes": rng.sample(SHAPES, 3)}, "wipe": {"quiet": "1s"}, "restore": {"age": ["100ms", "3s"]}}
+    listed = [{name: {**kinds[name], "for": "1s"}} for name in rng.sample(sorted(kinds), 3)]
+    result: dict[str, Any] = {
+        "campaign": f"lasting-swarm-{seed}",
+        "cluster": {"nodes": 5, "replication": 3, "conflict": rng.choice(["lww", "dcc"])} | PROMISE_TIMING,
+        "workload": {"register": {"keys": 6, "clients": 5, "rate": 50}},
+        "phases": {"warmup": "1s", "faults": "14s", "healed": "2s"},
+        "faults": {"between": "300ms", "kinds": listed},
+        "swarm": {name: values for name, values in choices.items() if rng.random() < 2 / 3},
+    }
+    return add_lasting_fault(rng, result)
+
+
+def lasting_anomaly(seed: int, nodes_max: int) -> Section:
+    """Returns a campaign or a scenario that expects too much, so that it often leaves a failure to shrink."""
+    if seed % 3 == 0:
+        return scenarios.failing_scenario(seed)
+    result = add_lasting_fault(random.Random(f"lasting anomaly {seed}"), anomaly_campaign(seed, nodes_max))
+    return result | {"campaign": f"lasting-anomalies-{seed}", "about": "Expects more than its levels guarantee."}
 
 
 PROFILES: dict[str, Callable[[int, int], Section]] = {
@@ -528,6 +610,10 @@ PROFILES: dict[str, Callable[[int, int], Section]] = {
     "zones": zone_campaign,
     "waits": wait_campaign,
     "lasting": lasting_campaign,
+    "lasting-swarms": lasting_swarm,
+    "lasting-scenarios": functools.partial(scenarios.sections, is_subject=False, has_loss=True),
+    "lasting-subject-scenarios": functools.partial(scenarios.sections, is_subject=True, has_loss=True),
+    "lasting-anomalies": lasting_anomaly,
     "timings": timings.campaign,
     "scenarios": scenarios.own_node,
     "subject-scenarios": scenarios.simulated_subject,

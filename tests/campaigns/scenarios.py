@@ -179,6 +179,38 @@ class Scenario:
         key = self.rng.choice(sorted(self.values))
         self.add("read-local", {"key": key, "via": other, "returns": self.values[key]})
 
+    def loss(self) -> None:
+        """Ends the scenario with a fault that is never healed, and with steps on the nodes that remain."""
+        node, other = self.rng.sample(self.members, 2)
+        can_repair = self.has_operator or not self.is_subject
+        if can_repair and self.rng.random() < 1 / 2:
+            self.add("repair", self.rng.choice(self.members))
+
+        losses: list[tuple[str, Section, list[str]]] = [
+            ("crash", {"target": node}, [node]),
+            ("partition", {"target": node}, [node]),
+            ("partition", {"target": node, "shapes": self.rng.choice(["one-way", "clients"])}, [node]),
+            ("partition", {"target": node, "from": other}, [node, other]),
+        ]
+        zone = [member for member in self.members if self.zones and self.zones[member] == self.zones[node]]
+        if zone:
+            losses += [("crash", {"target": zone}, zone)] * 2
+            losses += [("partition", {"target": zone}, zone)] * (2 * len(zone) < len(self.members))
+        kind, keys, absent = self.rng.choice(losses)
+        self.add(kind, keys | {"for": "forever"})
+        # The other nodes have to notice the loss, and may have to elect a leader.
+        self.add("wait", "3s")
+
+        remaining = [member for member in self.members if member not in absent]
+        steps: list[Step] = [{"wait": "converged"}, {"wait": "recovered"}, {"wait": "2s"}]
+        steps += [{"repair": self.rng.choice(remaining)}] * can_repair
+        for step in self.rng.sample(steps, self.rng.randint(1, 3)):
+            self.operate(absent)
+            self.steps.append(step)
+        if self.rng.random() < 1 / 3:
+            self.has_background = True
+            self.steps += [{"workload": "start"}, {"wait": {"operations": 40}}]
+
     def episodes(self) -> list[Callable[[], None]]:
         episodes = [self.outage, self.restart, self.partial_heal, self.partition, self.lost_disk, self.background_load, self.inspection]
         if not self.is_subject:
@@ -186,7 +218,7 @@ class Scenario:
         return episodes + [self.zone_outage] * bool(self.zones) + [self.maintenance] * 2 * self.has_operator
 
 
-def sections(seed: int, nodes_max: int, is_subject: bool) -> Section:
+def sections(seed: int, nodes_max: int, is_subject: bool, has_loss: bool = False) -> Section:
     rng = random.Random(f"scenarios {seed}")
     nodes = 3 if is_subject else min(rng.choice([3, 3, 4, 5, 6]), max(nodes_max, 3))
     scenario = Scenario(rng, nodes, is_subject)
@@ -195,6 +227,7 @@ def sections(seed: int, nodes_max: int, is_subject: bool) -> Section:
     result: Section = {"phases": {"converge_within": "5m"}}
     if not is_subject:
         cluster: Section = {"nodes": nodes, "hints": rng.choice(["none", "coordinator"])}
+        cluster |= {"sloppy": True} if has_loss and nodes > 3 and rng.random() < 1 / 3 else {}
         result |= {"campaign": f"scenarios-{seed}", "cluster": cluster, "expect": {"linearizable": "holds", "convergence": "holds"}}
     if rng.random() < 1 / 3:
         scenario.zones = {node: ZONES[position % len(ZONES)] for position, node in enumerate(scenario.members)}
@@ -211,10 +244,41 @@ def sections(seed: int, nodes_max: int, is_subject: bool) -> Section:
         rng.choice(scenario.episodes())()
         scenario.operate([])
     scenario.check()
+    if has_loss:
+        scenario.loss()
 
     load: Section = {"client_timeout": "30s"} if is_subject else {}
+    if not is_subject and "sloppy" in cluster:
+        # Otherwise a fallback replica could give a read another result than its step states.
+        load |= {"read_primaries": "quorum", "write_primaries": "quorum"}
     load |= {"keys": 5, "clients": 3, "rate": 30} if scenario.has_background else {}
     return result | {"workload": {"register": load}, "steps": scenario.steps}
+
+
+def failing_scenario(seed: int) -> Section:
+    """Returns a scenario with a fault that is never healed, and a stale read before or after that fault."""
+    rng = random.Random(f"failing scenarios {seed}")
+    scenario = Scenario(rng, 3, is_subject=False)
+    scenario.check()
+    rng.choice([scenario.outage, scenario.restart, scenario.partition])()
+    stale_read: list[Step] = [
+        {"write": {"key": "z", "via": "n1", "level": "all"}},
+        {"partition": {"target": "n1", "for": "forever"} if rng.random() < 1 / 2 else "n1"},
+        {"write": {"key": "z", "via": "n2"}},
+        {"read": {"key": "z", "via": "n1", "level": "one"}},
+    ]
+    scenario.steps += stale_read
+    if stale_read[1] == {"partition": "n1"}:
+        scenario.steps.append("heal")
+        scenario.last_value += 2
+        scenario.loss()
+    return {
+        "campaign": f"failing-scenarios-{seed}",
+        "cluster": {"nodes": 3},
+        "workload": {"register": {"keys": 5, "clients": 3, "rate": 30} if scenario.has_background else {}},
+        "steps": scenario.steps,
+        "expect": {"linearizable": "holds"},
+    }
 
 
 def own_node(seed: int, nodes_max: int) -> Section:

@@ -61,7 +61,8 @@ impl Source {
             Source::Scenarios(directory) => {
                 let path = directory.join(format!("{seed}.yaml"));
                 let keys = std::fs::read_to_string(&path).map_err(|error| anyhow!("{}: {error}", path.display()))?;
-                let case = Case::for_scenario(seed);
+                let mut case = Case::for_scenario(seed);
+                case.design.outlives_node = case.plan(&keys)?.lasting_index().is_some();
                 Ok((case, case.plan(&keys)?))
             }
         }

@@ -1,12 +1,12 @@
 //! The faults that are never healed.
 
-use hearsay_engine::exit::Outcome::{AsExpected, NotConverged, Unknown};
-use hearsay_simulated_subject::{Bug, Case, DataType, Design, Run};
+use hearsay_engine::exit::Outcome::{AsExpected, NotConverged, Unknown, Violation};
+use hearsay_simulated_subject::{Bug, Case, DataType, Design, Run, Timing};
 use hearsay_workloads::stream;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 
-use crate::cases::{Expect, run, storing, with_bug};
+use crate::cases::{Expect, run, seconds, storing, with_bug, with_timing};
 
 const LOAD: &str = "workload: {register: {keys: 9, clients: 3, rate: 60, key_life: 1s}}";
 
@@ -33,6 +33,60 @@ fn the_end_of_a_broken_link_that_keeps_working_remains() {
     for (link, lost) in [("target: n3, from: n1", "n1"), ("target: n2, from: n3", "n2")] {
         let run = run_lasting(&with_leader(), &format!("partition: {{{link}}}"));
         run.expect(AsExpected).expect_text(&format!("continues without {lost}"));
+    }
+}
+
+/// n1 and n2 lose their link. The store pushes a write only once, so only anti-entropy can relay it through n3.
+const BROKEN_LINK: &str = "steps: [write: x, partition: {target: n1, from: n2, for: forever}, wait: 20s, \
+                           write: {key: x, via: n1}, wait: 20s]\nexpect: {convergence: holds}";
+
+#[test]
+fn a_half_connected_node_must_get_the_writes_while_it_serves() {
+    run(&Case::default(), BROKEN_LINK).expect(AsExpected).expect_text("the run still judges n2");
+    run(&with_bug(Bug::NoAntiEntropy, Case::default()), BROKEN_LINK).expect(NotConverged).expect_text("n2 has 1");
+
+    // A node without any link cannot get them.
+    let isolated = BROKEN_LINK.replace("target: n1, from: n2", "target: n2");
+    run(&with_bug(Bug::NoAntiEntropy, Case::default()), &isolated).expect(AsExpected);
+}
+
+#[test]
+fn a_set_that_a_half_connected_node_lacks_is_no_pass() {
+    let (case, _) = storing(DataType::Set, Case::default());
+    let steps = "workload: {set: {}}\nexpect: {eventual: holds}\nsteps: [add: x, \
+                 partition: {target: n1, from: n2, for: forever}, add: {key: x, via: n1}]";
+    run(&case, steps).expect(AsExpected);
+    let broken = run(&with_bug(Bug::NoAntiEntropy, case), steps);
+    assert!(matches!(broken.report.outcome, Unknown | NotConverged), "{}", broken.text());
+}
+
+#[test]
+fn a_half_connected_node_is_judged_only_while_it_serves() {
+    let refusing = |from, to| with_timing(Timing { refusal: Some((seconds(from), seconds(to))), ..Timing::default() });
+    // The node gives up before the write, after it, or during the last polls.
+    for from in [2, 15, 35, 55] {
+        let case = with_bug(Bug::NoAntiEntropy, refusing(from, 1_000));
+        run(&case, BROKEN_LINK).expect(AsExpected);
+    }
+    let returning = with_bug(Bug::NoAntiEntropy, refusing(2, 35));
+    run(&returning, BROKEN_LINK).expect(NotConverged).expect_text("n2 served clients again");
+
+    let campaign = format!(
+        "{LOAD}\nphases: {{warmup: 2s, faults: 1s, healed: 15s}}\nexpect: {{convergence: holds, recovery: holds}}\n\
+         faults: {{lasting: [partition: {{target: n1, from: n2}}]}}"
+    );
+    run(&refusing(15, 1_000), &campaign).expect(AsExpected).expect_text("n2 had stopped serving clients");
+}
+
+#[test]
+fn a_node_without_a_leader_must_not_serve_stale_reads() {
+    for fault in ["target: n1", "target: n1, from: n3"] {
+        let steps = format!(
+            "steps: [write: x, partition: {{{fault}, for: forever}}, write: {{key: x, via: n3}}, \
+             read: {{key: x, via: n3}}]\nexpect: {{linearizable: holds}}"
+        );
+        run(&with_leader(), &steps).expect(AsExpected);
+        run(&with_bug(Bug::ReadsWithoutLeader, with_leader()), &steps).expect(Violation);
     }
 }
 

@@ -1,6 +1,7 @@
 //! Campaigns and scenarios in the simulator.
 
 mod determinism;
+mod lasting;
 mod oracle;
 mod preload;
 mod promises;
