@@ -109,7 +109,7 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         "lasting-crash", "lasting-partition"])),
         default "[]",
         "Additional faults under which the promises hold. The standard campaign injects them. A `lasting` fault is \
-         [never healed](recovery.md#faults-that-are-never-healed)."),
+         [never healed](lasting-faults.md)."),
     key!("repair_interval", Shape::Duration(1, super::behavior::REPAIR_INTERVAL_MAX_MS), unset "at most 2s",
         "The time between two runs of the system's anti-entropy. The standard campaign allows that time for a \
          repair after a node has lost data, and before it checks convergence."),

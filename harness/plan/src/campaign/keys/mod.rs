@@ -154,7 +154,7 @@ pub(super) const FAULTS_KEYS: &[KeySpec] = &[
         "The node that single-node faults affect. `leader` requires a subject with a built-in client or a `leader` key. \
          A fault's own `target` takes precedence."),
     key!("lasting", Shape::List(&Shape::Any("fault")), unset "every fault is healed",
-        "The choices for a last fault that is [never healed](recovery.md#faults-that-are-never-healed), such as \
+        "The choices for a last fault that is [never healed](lasting-faults.md), such as \
          `[{crash: {nodes: one}}]`."),
     key!("optional", Shape::OneOrMore(&Shape::Text("kind of fault")), unset "every fault is required",
         "The kinds of faults without which a run can pass, such as `[power-cut, links]` for a container that \
