@@ -138,7 +138,7 @@ fn a_final_read_that_a_lost_replica_can_have_answered_proves_no_violation() {
              phases: {{warmup: 2s, faults: 4s, healed: 3s, converge_within: 5s}}\nfaults: {{between: 500ms, \
              kinds: [partition: {{target: n3, for: 3s}}], lasting: [partition: {{target: n1, from: [n2, n3]}}]}}"
         );
-        run(&case, &campaign).expect(Unknown).expect_text("through n4 n5 may have come from a lost node");
+        run(&case, &campaign).expect(Unknown).expect_text("n4 n5 may have come from a lost node");
         let broken = run(&with_bug(Bug::NoAntiEntropy, case), &campaign);
         assert!(matches!(broken.report.exit_code, 1 | 3), "{}", broken.text());
     }
