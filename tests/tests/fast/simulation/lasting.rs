@@ -16,6 +16,7 @@ fn the_steps_around_a_loss_need_only_the_remaining_nodes() {
     let crash = "crash: {target: n3, for: forever}";
     for (cluster, steps) in [
         ("nodes: 4, sloppy: true", format!("{restore}, wait: converged, {crash}")),
+        ("nodes: 4, sloppy: true", format!("write: x, {crash}, wait: 3s, repair: n1, wait: recovered")),
         ("nodes: 3", format!("write: x, {crash}, repair: n1, wait: recovered")),
         ("nodes: 3, hints: coordinator", format!("write: x, {crash}, wait: 3s, write: x, wait: converged")),
     ] {
@@ -29,7 +30,8 @@ fn the_clients_of_a_lost_node_stay_in_its_zone() {
     let directory = TestDirectory::new();
     let keys = "cluster: {nodes: 6}\nworkload: {register: {read_level: local-quorum, write_level: local-quorum}}\n\
                 zones: {names: [east, west], replication: 3, nodes: {east: [n1, n2, n3], west: [n4, n5, n6]}, \
-                clients: [east]}\nphases: {warmup: 1s, faults: 1s, healed: 2s}\nfaults: {lasting: [crash: {target: n1}]}";
+                clients: [east]}\nphases: {warmup: 1s, faults: 1s, healed: 2s}\n\
+                faults: {lasting: [crash: {target: n1, nodes: one}]}";
     simulate(&directory, keys).expect_code(0);
 
     let case = hearsay::store::load_case(&directory.latest()).unwrap();

@@ -61,6 +61,8 @@ pub struct ClusterProbe<'a> {
     pub(crate) non_members: RefCell<NonMembers>,
     /// The nodes that a fault has affected until the end.
     pub(super) half_connected: RefCell<HalfConnected>,
+    /// The nodes that serve, but cannot report that they are ready without a lost node.
+    pub(super) never_ready: RefCell<BTreeSet<NodeId>>,
     /// The peers to which each node should be linked.
     neighbourhood: Neighbourhood,
     nodes: BTreeSet<NodeId>,
@@ -100,6 +102,7 @@ impl<'a> ClusterProbe<'a> {
             injector: Injector::default(),
             non_members: RefCell::new(NonMembers::from_plan(plan)),
             half_connected: RefCell::default(),
+            never_ready: RefCell::default(),
             neighbourhood: Neighbourhood::from_plan(plan),
             nodes: all_nodes(plan),
             has_preload: plan.preload.is_some(),
@@ -412,8 +415,8 @@ impl<'a> ClusterProbe<'a> {
     pub async fn wait_until_healthy(&self, within: Duration) -> Proof {
         let all = self.nodes.clone();
         let settled = self.non_members.borrow().changes();
-        let required =
-            Requirements { ready: all.clone(), linked: all.clone(), reached: all, settled, ..Requirements::default() };
+        let ready = &all - &self.never_ready.borrow();
+        let required = Requirements { ready, linked: all.clone(), reached: all, settled, ..Requirements::default() };
         self.prove(&required, within).await
     }
 }

@@ -196,7 +196,12 @@ impl<'a> Nemesis<'a> {
             |peer: &NodeId| active.absent.contains(peer) || active.cuts(Endpoint::Node(node), Endpoint::Node(*peer));
         let (mut away, reachable): (Vec<_>, Vec<_>) =
             self.probe.members().into_iter().filter(|it| *it != node).partition(is_away);
-        away.extend(self.probe.non_members.borrow().lost());
+        let lost = self.probe.non_members.borrow().lost().clone();
+        if self.plan.cluster.sloppy && !lost.is_empty() {
+            // The repair also makes the node collect the fallback copies of all members before it is ready again.
+            self.probe.never_ready.borrow_mut().insert(node);
+        }
+        away.extend(lost);
         if reachable.is_empty() {
             return Effect::Missed(format!("{node} could reach no peer"));
         }
