@@ -26,6 +26,13 @@ fn the_steps_around_a_loss_need_only_the_remaining_nodes() {
 }
 
 #[test]
+fn a_key_that_steps_only_inspect_loses_a_replica_too() {
+    let keys = "cluster: {nodes: 3}\npreload: {keys: 10}\nexpect: {convergence: holds}\nsteps: [write: x, \
+                read-local: {key: hearsay-0000007, via: n2}, crash: {target: n3, for: forever}]";
+    simulate(&TestDirectory::new(), keys).expect_code(0);
+}
+
+#[test]
 fn the_clients_of_a_lost_node_stay_in_its_zone() {
     let directory = TestDirectory::new();
     let keys = "cluster: {nodes: 6}\nworkload: {register: {read_level: local-quorum, write_level: local-quorum}}\n\

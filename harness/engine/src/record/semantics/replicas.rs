@@ -7,7 +7,7 @@ use hearsay_checkers::{Case, Semantics};
 use hearsay_core::Key;
 use hearsay_faults::{ActiveFaults, Endpoint, Fault};
 use hearsay_plan::subject::Deletes;
-use hearsay_plan::{Plan, Subject, separates_nodes, topology_at_end};
+use hearsay_plan::{Plan, Preload, Subject, separates_nodes, topology_at_end};
 use hearsay_support::NS_PER_MS;
 
 use super::write_order::clocks_by_node;
@@ -101,8 +101,9 @@ fn owners(plan: &Plan, case: &Case) -> BTreeMap<String, BTreeSet<u16>> {
         let owners = topology.natural().replicas(&Key(key.as_bytes().to_vec())).iter().map(|node| node.0).collect();
         (key, owners)
     };
-    // The history also has the keys that were used after the planned end.
+    // The history also has the preloaded keys that steps only inspect, and the keys that were used after the planned end.
     let mut keys = keys_of(plan);
+    keys.extend(plan.preloaded_step_keys().into_iter().map(Preload::key));
     let planned_end = plan.phases.load_ms() * NS_PER_MS;
     let late = case.history.operations.iter().rev().take_while(|operation| operation.invoked >= planned_end);
     keys.extend(late.filter(|operation| !operation.f.is_read()).map(|operation| operation.key.clone()));
