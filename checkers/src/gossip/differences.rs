@@ -2,13 +2,18 @@
 //!
 //! The replicas of a busy key differ most of the time. Such a difference has an age only while one replica keeps the
 //! same value. Every write has its own value, so a replica cannot have changed and returned to it between two polls.
+//! The same holds for the sum of a counter. Each element of a set and each message has a difference of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::changes::Changes;
+use super::deliveries::Deliveries;
 use super::membership::misjudged;
 use super::replicas::{describe, differ, replicas};
-use super::state::{NodeState, State};
+use super::state::{Contents, NodeState, State};
 use super::update::{Item, Node, Update};
+use crate::checker::case::Case;
+use crate::cluster::facts::node_number;
 use crate::util::text::counted;
 
 /// The shortest time for which a view must be wrong to count as a relapse, in nanoseconds.
@@ -43,21 +48,25 @@ pub enum Difference {
     Copies(String),
     /// The view of the first node is wrong about the second node.
     View(Node, Node),
+    /// Only some replicas of a set have an element.
+    Element(String, u64),
+    /// Only some of the nodes that owe a message have delivered it.
+    Message(u64),
 }
 
 impl Difference {
-    /// Returns the key, unless the difference concerns a view.
+    /// Returns the key, unless the difference concerns a view or a message.
     pub fn key(&self) -> Option<&str> {
         match self {
-            Difference::Values(key) | Difference::Copies(key) => Some(key),
-            Difference::View(..) => None,
+            Difference::Values(key) | Difference::Copies(key) | Difference::Element(key, _) => Some(key),
+            Difference::View(..) | Difference::Message(_) => None,
         }
     }
 
     /// Returns the kind of violation that the difference is if it lasts.
     pub fn kind(&self, state: &State) -> &'static str {
         match self {
-            Difference::Values(_) => "replicas-differ",
+            Difference::Values(_) | Difference::Element(..) | Difference::Message(_) => "replicas-differ",
             Difference::Copies(_) => "lost-replica",
             Difference::View(_, peer) if state.faults.outside.contains(peer) => "former-member",
             Difference::View(..) => "missing-member",
@@ -66,7 +75,24 @@ impl Difference {
 
     /// Describes the difference in the latest answers, as a clause.
     pub fn describe(&self, state: &State) -> String {
+        let nodes_without = |item: Item| {
+            let nodes = state.members().filter(|(_, known)| !known.contents.contains_key(&item));
+            Vec::from_iter(nodes.map(|(node, _)| node.to_string())).join(" ")
+        };
         match self {
+            Difference::Values(key) if state.setup.contents == Contents::Counters => {
+                let sum = |values: &[u64]| values.first().map_or(0, |bits| bits.cast_signed());
+                let sums =
+                    replicas(state.members(), key).into_iter().map(|(node, it)| format!("{node} has {}", sum(it)));
+                format!("the replicas of {key} still differed ({})", Vec::from_iter(sums).join(", "))
+            }
+            Difference::Element(key, element) => {
+                let nodes = nodes_without(Item::Value(key.clone(), *element));
+                format!("the replicas of {key} still differed (the element {element} was missing only on {nodes})")
+            }
+            Difference::Message(message) => {
+                format!("message {message} was still missing on {}", nodes_without(Item::Number(*message)))
+            }
             Difference::Values(key) => {
                 format!("the replicas of {key} still differed ({})", describe(&replicas(state.members(), key)))
             }
@@ -87,8 +113,17 @@ impl Difference {
     /// Returns the time until which the polls of all concerned nodes have confirmed the difference.
     pub fn confirmed_until(&self, state: &State) -> u64 {
         match self {
-            Difference::Values(key) | Difference::Copies(key) => polled_until(state, key),
             Difference::View(node, _) => state.polled.get(node).map_or(0, |known| known.timelines.asked("")),
+            _ => polled_until(state, self.key().unwrap_or_default()),
+        }
+    }
+
+    /// Returns whether the difference ends only after the cluster has given up a node, which is no convergence.
+    pub fn awaits_failover(&self, state: &State) -> bool {
+        match self {
+            Difference::Copies(_) => true,
+            Difference::View(_, peer) => state.faults.lost.contains(peer),
+            _ => false,
         }
     }
 }
@@ -123,9 +158,8 @@ pub fn count_copies(state: &State) -> Option<usize> {
 }
 
 /// The differences in the latest answers.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Differences {
-    has_views: bool,
     /// The time of the first answer that showed each difference.
     open: BTreeMap<Difference, u64>,
     relapses: BTreeMap<Difference, Relapses>,
@@ -137,20 +171,21 @@ pub struct Differences {
     copies: usize,
     /// The nodes that are or were members.
     members: BTreeSet<Node>,
+    deliveries: Deliveries,
 }
 
 impl Differences {
-    /// Starts without differences. The polls are those of either views or registers.
-    pub fn new(has_views: bool) -> Differences {
-        Differences {
-            has_views,
-            open: BTreeMap::new(),
-            relapses: BTreeMap::new(),
-            rhythms: BTreeMap::new(),
-            were_right: None,
-            is_warmed_up: false,
-            copies: 0,
-            members: BTreeSet::new(),
+    /// Notes that a client has published a message through a node, or will do so.
+    pub fn note_publish(&mut self, message: u64, node: Node, invoked: u64) {
+        self.deliveries.note_publish(message, node, invoked);
+    }
+
+    /// Notes all publishes of a history.
+    pub fn note_publishes(&mut self, case: &Case) {
+        for publish in Changes::of(case).all {
+            if let Some((message, node)) = publish.value.zip(node_number(&publish.node)) {
+                self.note_publish(message, Node(node), publish.invoked);
+            }
         }
     }
 
@@ -169,15 +204,12 @@ impl Differences {
                 self.were_right = (self.is_warmed_up && faults.is_calm()).then(BTreeSet::new);
                 if has_moved {
                     self.open.retain(|difference, _| !matches!(difference, Difference::View(node, _) if faults.outside.contains(node)));
-                    // Only a former member may know the key of an open difference.
-                    let open = Vec::from_iter(self.open.keys().filter_map(|it| it.key().map(str::to_owned)));
-                    let keys = known_keys(state).into_iter().chain(open.iter().map(String::as_str));
-                    for key in keys {
-                        self.compare(state, key, *time);
-                    }
+                }
+                if state.setup.contents != Contents::Views {
+                    self.compare_again(state, has_moved, *time);
                 }
             }
-            Update::Answer { time, node, .. } if self.has_views => {
+            Update::Answer { time, node, .. } if state.setup.contents == Contents::Views => {
                 let Some((node, view)) = state.members().find(|(member, _)| member == node) else { return };
                 let wrong: BTreeSet<Node> = misjudged(state, node, view).collect();
                 self.skip_gap(node, *time);
@@ -190,9 +222,20 @@ impl Differences {
                     !is_own || relapses.watched_until.is_none_or(|until| *time <= until)
                 });
             }
-            Update::Answer { time, added, removed, .. } => {
-                for key in added.iter().chain(removed).filter_map(Item::key) {
-                    self.compare(state, key, *time);
+            Update::Answer { time, node, added, removed, .. } => {
+                for item in added {
+                    if let Item::Number(message) = item {
+                        self.deliveries.note_delivery(state, *node, *message, *time);
+                    }
+                }
+                for item in removed {
+                    // A removal is a new change, which has its own time to spread.
+                    if let (Contents::Sets, Item::Value(key, element)) = (state.setup.contents, item) {
+                        self.open.remove(&Difference::Element(key.clone(), *element));
+                    }
+                }
+                for item in added.iter().chain(removed) {
+                    self.compare(state, item, *time);
                 }
             }
             _ => {}
@@ -201,11 +244,86 @@ impl Differences {
 
     fn end_warmup(&mut self, state: &State) {
         // Replicas could move to nodes that are not polled.
-        self.copies = if state.setup.polled == state.setup.all { count_copies(state).unwrap_or(0) } else { 0 };
+        let shows_copies = state.setup.polled == state.setup.all && state.setup.contents == Contents::Registers;
+        self.copies = if shows_copies { count_copies(state).unwrap_or(0) } else { 0 };
         self.is_warmed_up = true;
     }
 
-    fn compare(&mut self, state: &State, key: &str, time: u64) {
+    /// Compares the nodes after a change of the faults. A restart can end the duty to deliver a message.
+    fn compare_again(&mut self, state: &State, has_moved: bool, time: u64) {
+        // Only a former member may know the item of an open difference.
+        let item_of = |difference: &Difference| match difference {
+            Difference::Message(message) => Some(Item::Number(*message)),
+            Difference::Element(key, element) if has_moved => Some(Item::Value(key.clone(), *element)),
+            Difference::Values(key) | Difference::Copies(key) if has_moved => Some(Item::NotStored(key.clone())),
+            _ => None,
+        };
+        let mut items = BTreeSet::from_iter(self.open.keys().filter_map(item_of));
+        if has_moved {
+            items.extend(state.members().flat_map(|(_, known)| known.contents.keys()).cloned());
+        }
+        for item in &items {
+            self.compare(state, item, time);
+        }
+    }
+
+    /// Compares the nodes in the part of their state to which an item belongs.
+    fn compare(&mut self, state: &State, item: &Item, time: u64) {
+        let difference = match item {
+            Item::Number(message) => Difference::Message(*message),
+            Item::Value(key, element) if state.setup.contents == Contents::Sets => {
+                Difference::Element(key.clone(), *element)
+            }
+            Item::Value(key, _) | Item::NotStored(key) => return self.compare_values(state, key, time),
+        };
+        let exists = differ(&self.sides(state, &difference));
+        self.set(difference, exists, time);
+    }
+
+    /// Returns each node's side in a difference between replicas. An element or a message counts as one value.
+    fn sides<'a>(&self, state: &'a State, difference: &Difference) -> Vec<(Node, &'a [u64])> {
+        let side = |has_item: bool| if has_item { &[1][..] } else { &[] };
+        match difference {
+            Difference::Values(key) | Difference::Copies(key) => replicas(state.members(), key),
+            Difference::Element(key, element) => {
+                let item = Item::Value(key.clone(), *element);
+                state.members().map(|(node, known)| (node, side(known.contents.contains_key(&item)))).collect()
+            }
+            Difference::Message(message) => {
+                let has = |member| self.deliveries.has(state, member, *message);
+                state.members().filter_map(|member| Some((member.0, side(has(member)?)))).collect()
+            }
+            Difference::View(..) => Vec::new(),
+        }
+    }
+
+    /// Returns the time until which the polls have confirmed a difference between two nodes that serve and reach each
+    /// other, or `None` if the active faults explain the difference.
+    pub fn unexplained_until(&self, state: &State, difference: &Difference) -> Option<u64> {
+        let connects = |one, other| state.faults.connects(one, other) && state.is_serving(one);
+        match difference {
+            Difference::Copies(_) => state.faults.is_calm().then(|| difference.confirmed_until(state)),
+            Difference::View(node, peer) => {
+                let peer = if state.faults.outside.contains(peer) { node } else { peer };
+                connects(*node, *peer).then(|| difference.confirmed_until(state))
+            }
+            _ => {
+                let asked = |node: &Node| state.polled[node].timelines.asked(difference.key().unwrap_or_default());
+                let sides = self.sides(state, difference);
+                let mut until = None;
+                for (position, (one, values)) in sides.iter().enumerate() {
+                    for (other, other_values) in &sides[..position] {
+                        if values != other_values && connects(*one, *other) && state.is_serving(*other) {
+                            until = until.max(Some(asked(one).min(asked(other))));
+                        }
+                    }
+                }
+                until
+            }
+        }
+    }
+
+    fn compare_values(&mut self, state: &State, key: &str, time: u64) {
         let replicas = replicas(state.members(), key);
         let departed = self.members.iter().filter(|node| state.faults.outside.contains(node)).count();
         self.set(Difference::Values(key.to_owned()), differ(&replicas), time);

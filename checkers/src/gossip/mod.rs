@@ -12,6 +12,7 @@ use hearsay_support::NS_PER_MS;
 pub mod broadcast;
 mod changes;
 mod conclusion;
+mod deliveries;
 mod differences;
 pub mod membership;
 pub mod replicas;
@@ -21,7 +22,7 @@ mod update;
 
 pub use self::changes::Changes;
 pub use self::differences::{Difference, Differences, count_copies};
-pub use self::state::{LostTime, Setup, State};
+pub use self::state::{Contents, LostTime, Setup, State};
 pub use self::update::{Faults, Item, Node, Update};
 pub use crate::cluster::acknowledged_writes::check as check_acknowledged_writes;
 pub use crate::cluster::convergence::check as check_final_state;

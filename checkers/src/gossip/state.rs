@@ -13,9 +13,29 @@ pub trait LostTime: Debug {
     fn lost_in(&self, period: Range<u64>) -> u64;
 }
 
+/// The kind of local state in the answers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Contents {
+    /// The values of registers.
+    #[default]
+    Registers,
+    /// The elements of sets.
+    Sets,
+    /// The sums of counters. A sum is the bits of an `i64`, and 0 has no item.
+    Counters,
+    /// The members that a node considers alive.
+    Views,
+    /// The delivered messages. A restarted node may lack the earlier ones.
+    Messages,
+    /// The delivered messages, of which every node must have all.
+    AllMessages,
+}
+
 /// The facts about a run that the polls do not show. Times are in nanoseconds.
 #[derive(Debug, Default)]
 pub struct Setup {
+    /// The kind of local state in the answers.
+    pub contents: Contents,
     /// All nodes, including those that are not polled.
     pub all: BTreeSet<Node>,
     /// The nodes that are polled.
@@ -95,7 +115,7 @@ impl NodeState {
         self.contents.contains_key(&Item::Number(number))
     }
 
-    fn apply_answer(&mut self, asked: u64, time: u64, added: &[Item], removed: &[Item]) {
+    fn apply_answer(&mut self, contents: Contents, asked: u64, time: u64, added: &[Item], removed: &[Item]) {
         for item in removed {
             match self.contents.get_mut(item) {
                 Some(count @ 2..) => *count -= 1,
@@ -113,7 +133,9 @@ impl NodeState {
         if !added.is_empty() || !removed.is_empty() {
             self.changed = time;
         }
-        self.timelines.add_answer(asked, time, added.iter().chain(removed), &self.contents, self.restarted);
+        // Each transition of a set would store all of its elements again.
+        let changed = added.iter().chain(removed).filter(|_| contents != Contents::Sets);
+        self.timelines.add_answer(asked, time, changed, &self.contents, self.restarted);
         self.returns.extend(self.serving_since.is_none().then_some(time));
         self.serving_since.get_or_insert(time);
         self.answers += 1;
@@ -169,6 +191,12 @@ impl State {
         self.polled.get(&node).is_some_and(|state| state.serving_since.is_some())
     }
 
+    /// Returns the latest time at which a restarted or new member began to answer, or 0.
+    pub fn latest_return(&self) -> u64 {
+        let restarted = self.members().filter(|(_, state)| state.restarted.is_some());
+        restarted.filter_map(|(_, state)| state.serving_since).max().unwrap_or(0)
+    }
+
     /// Returns whether a replica has gone back to an earlier value without a restart.
     pub fn has_relapsed(&self) -> bool {
         self.polled.values().any(|state| state.timelines.has_relapsed)
@@ -204,7 +232,9 @@ impl State {
                 self.healed = *time;
             }
             Update::Answer { time, asked, node, added, removed } => {
-                self.polled.entry(*node).and_modify(|state| state.apply_answer(*asked, *time, added, removed));
+                if let Some(state) = self.polled.get_mut(node) {
+                    state.apply_answer(self.setup.contents, *asked, *time, added, removed);
+                }
             }
             Update::Silent { node, reason, .. } | Update::Invalid { node, reason, .. } => {
                 self.polled.entry(*node).and_modify(|state| state.error = Some(reason.clone()));

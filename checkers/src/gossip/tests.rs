@@ -527,8 +527,16 @@ fn views_that_ignore_a_long_failure_do_not_pass() {
 
 /// Returns the differences at the end of a script, each with the millisecond since which it has not changed.
 fn ages(script: &Script) -> Vec<(Difference, u64)> {
-    let mut state = State::new(setup());
-    let mut differences = Differences::new(script.topic == Topic::Views);
+    ages_of(script, if script.topic == Topic::Views { Contents::Views } else { Contents::Registers })
+}
+
+/// Works like [`ages`] for any contents. Each message is published through n1, in the millisecond of its number.
+fn ages_of(script: &Script, contents: Contents) -> Vec<(Difference, u64)> {
+    let mut state = State::new(Setup { contents, ..setup() });
+    let mut differences = Differences::default();
+    for message in 0..1_000 {
+        differences.note_publish(message, Node(1), message * NS_PER_MS);
+    }
     for update in &script.updates {
         state.apply(update);
         differences.follow(&state, update);
@@ -545,6 +553,30 @@ fn a_difference_has_an_age_only_while_a_replica_keeps_its_value() {
     assert_eq!(ages(script.round(300, [&[3], &[4], &[4]])), [(key.clone(), 300)]);
     assert_eq!(ages(script.round(400, [&[], &[5], &[5]]).round(500, [&[], &[6], &[6]])), [(key, 500)]);
     assert_eq!(ages(script.round(600, [&[6], &[6], &[6]])), []);
+}
+
+#[test]
+fn an_element_of_a_busy_set_keeps_its_age_until_a_node_removes_it() {
+    let mut script = Script::new(Topic::Replicas);
+    let element = |number| Difference::Element("k".to_owned(), number);
+    script.round(100, [&[1], &[], &[]]).round(200, [&[1, 2], &[2], &[1, 2]]);
+    assert_eq!(ages_of(&script, Contents::Sets), [(element(1), 100)]);
+    assert_eq!(ages_of(script.round(300, [&[2], &[2], &[1, 2]]), Contents::Sets), [(element(1), 300)]);
+    assert_eq!(ages_of(script.round(400, [&[2], &[2], &[2]]), Contents::Sets), []);
+}
+
+#[test]
+fn a_restarted_node_owes_only_the_messages_after_it_has_rejoined() {
+    let mut script = Script::new(Topic::Deliveries);
+    script.round(100, [&[90], &[], &[90]]);
+    assert_eq!(ages_of(&script, Contents::Messages), [(Difference::Message(90), 100)]);
+
+    script.down(200, &[2]).down(300, &[]).round(400, [&[90, 310, 390], &[390], &[90, 310, 390]]);
+    assert_eq!(ages_of(&script, Contents::Messages), []);
+    assert_eq!(ages_of(&script, Contents::AllMessages).len(), 2);
+
+    script.round(500, [&[90, 310, 390, 490], &[390], &[90, 310, 390, 490]]);
+    assert_eq!(ages_of(&script, Contents::Messages), [(Difference::Message(490), 500)]);
 }
 
 #[test]

@@ -21,7 +21,7 @@ impl fmt::Display for Node {
 pub enum Item {
     /// A delivered message, or the number of a node in a view.
     Number(u64),
-    /// A key and one of its values. A key without a value has no item.
+    /// A key and one of its values or elements. A key without a value has no item.
     Value(String, u64),
     /// A key of which the node is not a replica.
     NotStored(String),
@@ -62,6 +62,13 @@ impl Faults {
     /// Returns whether a node is a member with a process that is not paused.
     pub fn is_up(&self, node: Node) -> bool {
         !(self.down.contains(&node) || self.paused.contains(&node) || self.outside.contains(&node))
+    }
+
+    /// Returns whether two nodes run, and no fault is known to stand between them.
+    pub(crate) fn connects(&self, one: Node, other: Node) -> bool {
+        let runs = |node: Node| self.is_up(node) && !self.restarting.contains(&node);
+        let is_blocked = self.blocked.contains(&(one, other)) || self.blocked.contains(&(other, one));
+        runs(one) && runs(other) && !is_blocked && !self.other
     }
 
     /// Returns the nodes whose processes are being replaced.

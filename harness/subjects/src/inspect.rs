@@ -1,13 +1,14 @@
 //! Asks a subject's nodes for their local state through its client program: the members that a node
-//! considers alive, the messages that it has delivered, the values in its replica, or its pending work.
+//! considers alive, the messages that it has delivered, the values in its replica, its sets or counters, or its
+//! pending work.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_engine::{Item, Reply, ReplyError, Topic};
-use hearsay_workloads::{Level, NEWS};
+use hearsay_workloads::{Level, NEWS, Setting};
 use serde_json::Value;
 
 use crate::Answer;
@@ -40,7 +41,7 @@ impl Inspector {
         self.idle().insert(node, session);
     }
 
-    /// Polls a node. `keys` are the registers to read, and `timeout` applies to each request.
+    /// Polls a node. `keys` are the keys to read, and `timeout` applies to each request.
     pub(crate) async fn inspect(
         &self,
         prober: &Prober,
@@ -60,7 +61,10 @@ impl Inspector {
         let mut items = Vec::new();
         let mut failure = None;
         for key in keys {
-            let request = Request::new(f, data, (*key).to_owned(), Value::Null, Level::One);
+            let request = match topic {
+                Topic::Collections => collection_read(prober, key),
+                _ => Request::new(f, data, (*key).to_owned(), Value::Null, Level::One),
+            };
             let Ok(answer) = tokio::time::timeout(timeout, session.ask(node, &request)).await else {
                 return Reply::Silent(format!("no response within {} ms", timeout.as_millis()));
             };
@@ -69,6 +73,7 @@ impl Inspector {
                 Answer::Unknown(ref reason) if let Some(description) = ReplyError::MalformedResult.decode(reason) => {
                     Err(Reply::Invalid(description.to_owned()))
                 }
+                Answer::Ok(result) if topic == Topic::Collections => parse_collection(key, &result),
                 Answer::Ok(view) if topic == Topic::Views => parse_view(view, node, &prober.places.members),
                 Answer::Ok(result) => parse(topic, key, &result, &prober.places.members.all).map_err(Reply::Invalid),
                 Answer::Fail(reason) | Answer::Unknown(reason) => Err(Reply::Silent(reason)),
@@ -85,6 +90,33 @@ impl Inspector {
         self.return_session(node, session);
         failure.unwrap_or(Reply::Items(items))
     }
+}
+
+/// Returns the read of a set or a counter. It asks one replica if the subject promises `eventual` at every level, unless
+/// the workload relies on the repairs that its own reads cause.
+fn collection_read(prober: &Prober, key: &str) -> Request {
+    let Prober { workload, places, .. } = prober;
+    let promised = places.subject.promises.get(workload.name());
+    let is_promised = promised.is_some_and(|models| models.split(',').any(|model| model.trim() == "eventual"));
+    let request = Request::probe(workload, key, None);
+    if !is_promised || workload.load().settings.get(Setting::ColdKeys) == Some(0) {
+        Request { level: workload.read_level(), ..request }
+    } else if places.subject.levels.has_read_level("one") {
+        request.at_step_level("one")
+    } else {
+        Request { level: Level::One, ..request }
+    }
+}
+
+/// Converts the elements of a set or the sum of a counter. The models of the history judge the form of the results.
+fn parse_collection(key: &str, result: &Value) -> Result<Vec<Item>, Reply> {
+    let numbers: Option<BTreeSet<u64>> = match result {
+        Value::Null => Some(BTreeSet::new()),
+        Value::Array(elements) => elements.iter().map(Value::as_u64).collect(),
+        sum => sum.as_i64().map(|sum| BTreeSet::from_iter((sum != 0).then_some(sum.cast_unsigned()))),
+    };
+    let numbers = numbers.ok_or_else(|| Reply::Silent(format!("it returned {}", excerpt(&result.to_string()))))?;
+    Ok(numbers.into_iter().map(|number| Item::Value(key.to_owned(), number)).collect())
 }
 
 /// Converts the view of the node `own`, which may know itself by a former address. Any other former address may

@@ -1,4 +1,4 @@
-//! Chooses the registers that a poll reads. Each key costs one request, so a poll during the workload
+//! Chooses the keys that a poll reads. Each key costs one request, so a poll during the workload
 //! reads the keys that are in use and only a few of the others.
 
 use std::cmp::Reverse;
@@ -10,6 +10,8 @@ use hearsay_plan::{Plan, PlannedOperation, Preload};
 use hearsay_support::NS_PER_MS;
 use hearsay_workloads::Action;
 
+use crate::schedule::Topic;
+
 /// The number of keys that each poll reads in rotation.
 const ROTATING_KEYS: usize = 32;
 /// The time after a planned change for which its key is in use.
@@ -18,9 +20,10 @@ const IN_USE: u64 = 1_000 * NS_PER_MS;
 /// A key is cold this long after its last planned use, even if its clients are late.
 const COLD_AFTER: u64 = 1_500 * NS_PER_MS;
 
-/// The registers that a plan changes. Times are in nanoseconds.
+/// The registers, sets or counters that a plan changes. Times are in nanoseconds.
 #[derive(Default)]
 pub(crate) struct PolledKeys {
+    has_collections: bool,
     /// The time and the key of each change, sorted by time.
     changes: Vec<(u64, Rc<str>)>,
     /// The first change of each key.
@@ -34,24 +37,30 @@ fn until(changes: &[(u64, Rc<str>)], time: u64) -> &[(u64, Rc<str>)] {
 }
 
 impl PolledKeys {
-    /// Returns the keys of a plan. The steps of a scenario may run at any time.
+    /// Returns the keys of a plan. The steps of a scenario may run at any time. Their sets and counters are omitted,
+    /// because a read could change the course of the scenario.
     pub(crate) fn of(plan: &Plan) -> PolledKeys {
         let planned = |action: Action| PlannedOperation { at_ms: 0, client: 0, node: NodeId(1), action };
-        let mut keys = PolledKeys::default();
+        let has_collections = Topic::from_plan(plan) == Some(Topic::Collections);
+        let mut keys = PolledKeys { has_collections, ..PolledKeys::default() };
         let of_steps = plan.steps.iter().filter_map(|step| Some(step.operation()?.action.clone()));
         let preloaded =
             plan.preloaded_step_keys().into_iter().map(|index| Action::Write { key: Preload::key(index), value: 0 });
-        keys.add(&Vec::from_iter(of_steps.chain(preloaded).map(planned)));
+        if !has_collections {
+            keys.add(&Vec::from_iter(of_steps.chain(preloaded).map(planned)));
+        }
         keys.add(&plan.operations);
         keys
     }
 
     /// Adds operations that are later than all earlier ones.
     pub(crate) fn add(&mut self, operations: &[PlannedOperation]) {
-        let changes = operations.iter().filter_map(|operation| match &operation.action {
-            Action::Write { key, .. } | Action::Delete { key } => Some((operation.at_ms * NS_PER_MS, Rc::from(&**key))),
-            _ => None,
+        let changes = operations.iter().filter(|operation| match operation.action {
+            Action::Write { .. } | Action::Delete { .. } => true,
+            Action::Add { .. } | Action::Update { .. } | Action::Remove { .. } => self.has_collections,
+            _ => false,
         });
+        let changes = changes.map(|operation| (operation.at_ms * NS_PER_MS, Rc::from(operation.action.key())));
         let mut changes: Vec<(u64, Rc<str>)> = changes.collect();
         changes.sort_unstable();
         self.first_changes

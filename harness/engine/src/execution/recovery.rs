@@ -1,12 +1,12 @@
 //! Decides how long the workload continues because a cluster has not recovered yet.
 
-use std::ops::Range;
-
 use hearsay_checkers::gossip::Difference;
 use hearsay_support::NS_PER_MS;
 
+use super::observer::Sighting;
 use super::{Context, Deadline, Observer};
 use crate::record::{CONFIRMATION, SECOND};
+use crate::schedule::polls::agreement_limit;
 
 /// The longest wait for a round of polls.
 pub(super) const POLL_WAIT_MAX: u64 = 10 * SECOND;
@@ -49,6 +49,8 @@ pub(super) struct AgreementWait<'o, 'a> {
     observer: &'o Observer<'a>,
     healed: u64,
     of_difference: Deadline<'o>,
+    /// The campaign's own limit, which counts only while all nodes answer.
+    of_convergence: Option<Deadline<'o>>,
     /// A slow poll needs time to confirm a difference after its limit, and a silent node never does.
     overall: Deadline<'o>,
 }
@@ -56,24 +58,32 @@ pub(super) struct AgreementWait<'o, 'a> {
 impl<'o, 'a> AgreementWait<'o, 'a> {
     /// Begins a wait in a calm period that began at `healed`.
     pub(super) fn begin(context: Context<'o>, observer: &'o Observer<'a>, limit: u64, healed: u64) -> Self {
-        let of_difference = Deadline::after(context.environment, limit);
-        AgreementWait { observer, healed, of_difference, overall: Deadline::after(context.environment, 2 * limit) }
+        let after = |limit| Deadline::after(context.environment, limit);
+        let of_convergence = agreement_limit(context.plan).map(after);
+        AgreementWait { observer, healed, of_difference: after(limit), of_convergence, overall: after(2 * limit) }
     }
 
     /// Returns whether the wait for the selected differences continues. It ignores those that changed after `time`.
     /// It always continues for a view that keeps becoming wrong.
     pub(super) fn continues(&self, time: u64, selects: impl Fn(&Difference) -> bool) -> bool {
         let has_relapse = self.observer.has_relapse();
-        let periods =
+        let sightings =
             self.observer.prefer_differences(|difference, since| has_relapse || (since <= time && selects(difference)));
-        let is_overdue =
-            |period: &Range<u64>| self.of_difference.count_from(period.start.max(self.healed)).end() < period.end;
-        (has_relapse || !periods.is_empty()) && !periods.iter().any(is_overdue) && !self.overall.has_passed()
+        let is_overdue = sightings.iter().any(|sighting| self.is_overdue(sighting));
+        (has_relapse || !sightings.is_empty()) && !is_overdue && !self.has_timed_out()
     }
 
-    /// Returns whether one of the differences is left.
-    pub(super) fn has_failed(&self, time: u64) -> bool {
-        !self.observer.prefer_differences(|_, since| since <= time).is_empty()
+    fn is_overdue(&self, Sighting { time, awaits_failover }: &Sighting) -> bool {
+        let start = time.start.max(self.healed);
+        let is_late = |deadline: &Deadline<'_>| {
+            !awaits_failover && deadline.count_from(start.max(self.observer.latest_return())).end() < time.end
+        };
+        self.of_difference.count_from(start).end() < time.end || self.of_convergence.as_ref().is_some_and(is_late)
+    }
+
+    /// Returns whether the wait has lasted so long that the polls should have decided it.
+    pub(super) fn has_timed_out(&self) -> bool {
+        self.overall.has_passed()
     }
 }
 

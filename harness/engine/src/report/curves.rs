@@ -41,7 +41,7 @@ fn counts(topic: Topic, state: &State, failed: &BTreeSet<(Node, Node)>) -> Vec<(
         Topic::Views => [FAILED, MISSING].into_iter().zip(membership::view_errors(state, failed)).collect(),
         Topic::Deliveries => vec![(UNDELIVERED, broadcast::messages_missing(state))],
         Topic::Replicas => vec![("Keys whose running replicas differ", replicas::keys_differing(state))],
-        Topic::PendingWork => Vec::new(),
+        Topic::Collections | Topic::PendingWork => Vec::new(),
     }
 }
 

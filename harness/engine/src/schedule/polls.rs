@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_checkers::gossip::{BROADCAST, CONVERGENCE, Node, Setup};
+use hearsay_checkers::gossip::{BROADCAST, CONVERGENCE, Contents, Node, Setup};
 use hearsay_checkers::{Needs, Timing};
 use hearsay_core::NodeId;
 use hearsay_faults::ActiveFaults;
 use hearsay_plan::subject::Purpose;
-use hearsay_plan::{Fault, Plan};
+use hearsay_plan::{Fault, Plan, separates_nodes};
 use hearsay_support::NS_PER_MS;
-use hearsay_workloads::{Expectation, MEMBERSHIP, RECOVERY, WorkloadSpec};
+use hearsay_workloads::{Expectation, MEMBERSHIP, RECOVERY, Setting, WorkloadSpec};
 
 use super::{NonMembers, all_nodes};
 
@@ -18,6 +18,18 @@ const OPAQUE_FAULTS: [&str; 2] = ["custom", "upgrade"];
 
 /// The nanoseconds that a failure detector is assumed to need at most.
 pub(crate) const DETECTION_TIME: u64 = 30_000 * NS_PER_MS;
+
+/// A younger difference between replicas is usually a write in flight.
+pub(crate) const DIFFERENCE_AGE_MIN: u64 = 1_000 * NS_PER_MS;
+
+/// The default of `converge_within`.
+const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
+
+/// The model in which the sets or the counters of all nodes end with every change.
+const EVENTUAL: &str = "eventual";
+
+/// One in this many cold sets or counters is polled. The others can become witnesses of a repair.
+const POLLED_COLD_KEY_STEP: u64 = 4;
 
 /// Returns whether the effects of a fault on the nodes are not known in advance.
 pub(crate) fn is_opaque(plan: &Plan, fault: &Fault) -> bool {
@@ -38,6 +50,8 @@ pub enum Topic {
     Deliveries,
     /// The values in a node's own replica.
     Replicas,
+    /// The sets or the counters, as ordinary reads through a node return them. Only `recovery` uses these polls.
+    Collections,
     /// The hints and the transfers that a node has yet to complete. Each item is a name with a count.
     PendingWork,
 }
@@ -51,6 +65,7 @@ impl Topic {
             _ if plan.abilities().lists_entries => None,
             WorkloadSpec::Broadcast(_) => Some(Topic::Deliveries),
             WorkloadSpec::Register(_) if plan.expect.contains_key(CONVERGENCE) => Some(Topic::Replicas),
+            WorkloadSpec::Set(_) | WorkloadSpec::Counter(_) if compares_collections(plan) => Some(Topic::Collections),
             _ => None,
         }
     }
@@ -61,21 +76,68 @@ impl Topic {
             Topic::Views => &[MEMBERSHIP],
             Topic::Deliveries => &[BROADCAST, CONVERGENCE],
             Topic::Replicas => &[CONVERGENCE],
-            Topic::PendingWork => &[],
+            Topic::Collections | Topic::PendingWork => &[],
         }
     }
 }
 
+fn must_hold(plan: &Plan, model: &str) -> bool {
+    plan.expect.get(model) == Some(&Expectation::Holds)
+}
+
+fn checks_recovery(plan: &Plan) -> bool {
+    plan.expect.get(RECOVERY).is_some_and(|expected| *expected != Expectation::Any)
+}
+
+/// Returns whether the sets or counters of a subject must agree between its faults. Maelstrom counts the messages that
+/// the reads would cause.
+fn compares_collections(plan: &Plan) -> bool {
+    let is_maelstrom = plan.subject.as_ref().is_some_and(|subject| subject.maelstrom().is_some());
+    let is_replicated = plan.cluster.members.len() > 1 && !plan.abilities().needs_operator;
+    must_hold(plan, EVENTUAL) && checks_recovery(plan) && is_replicated && !is_maelstrom
+}
+
 /// Returns whether a recovery includes the agreement of the polled nodes.
 pub(crate) fn checks_agreement(plan: &Plan) -> bool {
-    let must_hold = |model: &str| plan.expect.get(model) == Some(&Expectation::Holds);
     let has_model = match Topic::from_plan(plan) {
-        Some(Topic::Views) => must_hold(MEMBERSHIP),
+        Some(Topic::Views) => must_hold(plan, MEMBERSHIP),
         // Replicas that wait for an operator may differ for any length of time.
-        Some(Topic::Replicas) => must_hold(CONVERGENCE) && !plan.abilities().needs_operator,
-        Some(Topic::Deliveries | Topic::PendingWork) | None => false,
+        Some(Topic::Replicas) => must_hold(plan, CONVERGENCE) && !plan.abilities().needs_operator,
+        Some(Topic::Collections) => true,
+        Some(Topic::Deliveries) => must_hold(plan, BROADCAST) || must_hold(plan, CONVERGENCE),
+        Some(Topic::PendingWork) | None => false,
     };
-    has_model && plan.expect.get(RECOVERY).is_some_and(|expected| *expected != Expectation::Any)
+    has_model && checks_recovery(plan)
+}
+
+/// Returns the nanoseconds for which nodes that answer may differ without a fault, if the campaign has chosen that time.
+/// The default is only a minimum, which grows with the limit of a recovery.
+pub(crate) fn agreement_limit(plan: &Plan) -> Option<u64> {
+    let limit_ms = plan.phases.converge_within_ms;
+    (limit_ms != CONVERGE_WITHIN_DEFAULT_MS).then(|| DIFFERENCE_AGE_MIN.max(limit_ms * NS_PER_MS))
+}
+
+/// Returns whether a set or a counter is polled even after the last restart. A read may repair a key, so such a key
+/// cannot be a witness of anti-entropy. A busy counter shows no difference, so some cold keys are polled too.
+pub(crate) fn is_always_polled(plan: &Plan, key: &str) -> bool {
+    let number = key.strip_prefix('k').and_then(|digits| digits.parse::<u64>().ok());
+    let Some(number) = number.filter(|_| plan.runs_workload()) else { return false };
+    let load = plan.workload.load();
+    let stays_in_use = load.key_life_ms == 0 && number < u64::from(load.keys);
+    let has_partitions = plan.faults.iter().any(|planned| separates_nodes(&planned.fault));
+    let needs_witnesses = has_partitions && load.settings.get(Setting::ColdKeys) != Some(0);
+    stays_in_use || !needs_witnesses || number.is_multiple_of(POLLED_COLD_KEY_STEP)
+}
+
+fn contents(plan: &Plan) -> Contents {
+    match plan.workload {
+        WorkloadSpec::Membership(_) => Contents::Views,
+        WorkloadSpec::Broadcast(_) if must_hold(plan, CONVERGENCE) => Contents::AllMessages,
+        WorkloadSpec::Broadcast(_) => Contents::Messages,
+        WorkloadSpec::Set(_) => Contents::Sets,
+        WorkloadSpec::Counter(_) => Contents::Counters,
+        _ => Contents::Registers,
+    }
 }
 
 /// The model that needs the pending work of a subject's nodes.
@@ -105,6 +167,7 @@ pub(crate) fn setup(plan: &Plan) -> Setup {
     let upgrade = plan.faults.iter().find(|planned| planned.fault.kind() == "upgrade");
 
     let mut setup = Setup {
+        contents: contents(plan),
         all: checked_nodes(&all_nodes(plan)),
         polled: checked_nodes(&polled_nodes(plan)),
         outside: checked_nodes(NonMembers::from_plan(plan).nodes()),

@@ -1,28 +1,22 @@
 //! Stops the schedule until the cluster has recovered. A fault on a read-only cluster tests very little, and a restart
-//! can cure the damage of an earlier fault before anybody has seen it.
+//! can cure the damage of an earlier fault before the run has judged it.
 //!
-//! These waits rely on the operations of the workload and on the polls, so they need a workload that continues.
+//! The waits for the service rely on the operations of the workload, so they need a workload that continues. The waits
+//! for an [`agreement`] rely on the polls.
 
-use hearsay_faults::ActiveFaults;
+mod agreement;
+
+use hearsay_faults::HarnessResult;
 use hearsay_support::NS_PER_MS;
 use hearsay_workloads::{Action, Expectation, RECOVERY};
 
 use super::Nemesis;
 use super::waits::{DELIBERATE_GAP_MS, TICK, TOLERANCE_MAX};
+use crate::execution::ServiceWait;
 use crate::execution::recovery::POLL_WAIT_MAX;
-use crate::execution::{AgreementWait, ServiceWait};
-use crate::record::{CONFIRMATION, SECOND};
+use crate::record::CONFIRMATION;
+use crate::schedule::checks_agreement;
 use crate::schedule::polls::setup;
-use crate::schedule::{Topic, checks_agreement, may_stop_nodes};
-
-/// A younger difference between replicas is usually a write in flight.
-const DIFFERENCE_AGE_MIN: u64 = SECOND;
-/// The time for which a healed cluster takes writes before a fault that would erase every difference.
-const WRITING_MIN: u64 = 2 * SECOND;
-/// The time for which a view that was wrong without a fault is watched before a fault that would hide its damage.
-const RELAPSE_WAIT_MAX: u64 = 10 * SECOND;
-/// The percentage of a run that optional waits for an agreement may use.
-const AGREEMENT_PERCENT_MAX: u64 = 10;
 
 /// The state of these waits. Times are in nanoseconds.
 #[derive(Default)]
@@ -33,9 +27,7 @@ pub(super) struct RecoveryWaits {
     pub(super) warmup_extension: u64,
     /// Whether an operation has had no success for an entire wait that required only one.
     is_hampered: bool,
-    /// The total length of the waits for an agreement.
-    agreement_time: u64,
-    /// Whether a difference has outlasted such a wait.
+    /// Whether a difference has outlasted a wait for an agreement.
     has_lasting_difference: bool,
     /// Whether the nodes have had the time to notice a failure.
     has_tested_detection: bool,
@@ -86,6 +78,7 @@ impl Nemesis<'_> {
     /// Ends the warm-up or a calm period, before a fault is injected.
     pub(super) fn end_calm(&self) {
         self.environment.facts().recovery.get_or_insert_default().warmup_end.get_or_insert(self.now());
+        self.environment.facts().recovery.get_or_insert_default().follows_differences = checks_agreement(self.plan);
         if let Some(pace) = self.environment.pace() {
             pace.state().service.restart(None);
         }
@@ -102,58 +95,29 @@ impl Nemesis<'_> {
 
     /// Waits for the recovery from the earlier faults, before the fault at `index`. The plan puts that fault `gap_ms`
     /// after the previous step, and a long outage is followed by that gap.
-    pub(super) async fn await_recovery(&mut self, index: usize, gap_ms: u64) {
-        let is_aimed = gap_ms < DELIBERATE_GAP_MS || self.triggers.has(index) || self.aims_at_transfer(gap_ms);
-        if is_aimed || !self.obstructing().is_empty() || !self.may_await_recovery() {
-            return;
+    pub(super) async fn await_recovery(&mut self, index: usize, gap_ms: u64) -> HarnessResult<()> {
+        let follows_step = gap_ms < DELIBERATE_GAP_MS && !self.ledger.reports.is_empty();
+        if follows_step || self.triggers.has(index) || self.aims_at_transfer(gap_ms) {
+            return Ok(());
         }
         let tolerance = self.plan.faults[index].duration_ms * NS_PER_MS / 2;
-        let wait = self.begin_wait(tolerance);
-        let began = self.now();
-        let was_refused = self.environment.pace().is_some_and(|pace| pace.state().service.is_refused());
-        if self.await_operations(tolerance).await && was_refused && self.now() - began > TOLERANCE_MAX {
-            self.wait_for(wait, self.environment.sleep_until(self.now() + gap_ms * NS_PER_MS)).await;
+        if self.obstructing().is_empty() && self.may_await_recovery() {
+            let wait = self.begin_wait(tolerance);
+            let began = self.now();
+            let was_refused = self.environment.pace().is_some_and(|pace| pace.state().service.is_refused());
+            if self.await_operations(tolerance).await && was_refused && self.now() - began > TOLERANCE_MAX {
+                self.wait_for(wait, self.environment.sleep_until(self.now() + gap_ms * NS_PER_MS)).await;
+            }
         }
-
-        // The overlapping faults will not wait.
-        let faults = Vec::from_iter(self.overlapping(index).chain([self.fault(index)]));
-        let restarts_all = ActiveFaults::combined(faults.iter().copied()).down.len() >= self.probe.members().len();
-        let is_affordable = self.recovery_waits.agreement_time <= self.now() / 100 * AGREEMENT_PERCENT_MAX;
-        if restarts_all {
-            self.await_fresh_agreement(tolerance).await;
-        } else if is_affordable && faults.into_iter().any(|fault| may_stop_nodes(self.plan, fault)) {
-            self.await_agreement(self.now().saturating_sub(DIFFERENCE_AGE_MIN), tolerance).await;
-        }
+        self.await_agreement_before(index, gap_ms).await
     }
 
-    /// Lets the recovered cluster take some writes, polls every node, and waits until the differences are gone. Returns
-    /// the time before which all writes have spread.
-    async fn await_fresh_agreement(&mut self, tolerance: u64) -> u64 {
-        // An earlier fault may have interrupted a view that keeps becoming wrong.
-        if let Some(observer) = self.observer.filter(|it| self.may_await_agreement() && it.had_relapse.get()) {
-            self.wait_until(self.begin_wait(tolerance), RELAPSE_WAIT_MAX, |_| observer.has_relapse()).await;
-        }
-        let Some(observer) = self.observer.filter(|_| self.may_await_agreement() && self.has_continuation()) else {
-            self.await_agreement(self.now(), tolerance).await;
-            return self.now();
-        };
-        let wait = self.begin_wait(tolerance);
-        let written = self.now().max(self.recovery_waits.healed + WRITING_MIN);
-        self.wait_until(wait, WRITING_MIN + POLL_WAIT_MAX, |_| observer.has_polled_since(written)).await;
-        self.await_agreement(self.now(), tolerance).await;
-        written
-    }
-
-    fn may_await_agreement(&self) -> bool {
-        checks_agreement(self.plan) && !self.recovery_waits.has_lasting_difference && self.ledger.injected.is_empty()
-    }
-
-    /// Waits for the service and for the agreement, however long the earlier waits have been.
+    /// Waits for the service and for the agreement, before the fault that is never healed.
     pub(super) async fn await_complete_recovery(&mut self) {
         if self.may_await_recovery() {
             self.await_operations(0).await;
         }
-        self.recovery_waits.replicated_until = Some(self.await_fresh_agreement(0).await);
+        self.recovery_waits.replicated_until = Some(self.await_fresh_agreement().await);
     }
 
     /// Keeps the first failure of a run until another node has noticed it. Views that never change would pass otherwise.
@@ -218,22 +182,5 @@ impl Nemesis<'_> {
             && self.has_continuation()
             && self.wait_until(wait, u64::MAX, |_| !service.continues()).await
             && !pace.state().has_lasting_outage
-    }
-
-    /// Waits until the differences between the nodes that have not changed since `time` are gone.
-    async fn await_agreement(&mut self, time: u64, tolerance: u64) {
-        let Some(observer) = self.observer else { return };
-        if !self.may_await_agreement() {
-            return;
-        }
-        let agreement = AgreementWait::begin(self.context(), observer, self.limit(), self.recovery_waits.healed);
-        // Views need no operations.
-        let can_wait = || Topic::from_plan(self.plan) == Some(Topic::Views) || self.has_continuation();
-        if agreement.continues(time, |_| true) && can_wait() {
-            let began = self.now();
-            self.wait_until(self.begin_wait(tolerance), u64::MAX, |_| !agreement.continues(time, |_| true)).await;
-            self.recovery_waits.has_lasting_difference = agreement.has_failed(time);
-            self.recovery_waits.agreement_time += self.now() - began;
-        }
     }
 }

@@ -94,6 +94,6 @@ pub(crate) fn add_counts(run: &Run<'_>, verdict: &mut Verdict) {
         for found in opportunities(run.case, &verdict.checker).iter().flat_map(|found| &found.counts) {
             verdict.count(format!("{OPPORTUNITIES_PREFIX}{}", found.anomaly.replace('-', "_")), found.count);
         }
-        count_repairs(plan, run.case, verdict);
+        count_repairs(plan, run.case, &run.records.observations, verdict);
     }
 }

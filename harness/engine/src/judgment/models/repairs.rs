@@ -1,8 +1,8 @@
 //! Finds the sets and counters that show that a subject repairs its replicas by itself.
 //!
-//! No run polls the replicas of a collection, so only the final reads show a repair. A key is a *witness*
-//! if its last operation was an acknowledged add during a partition, and no node started afterward. A read
-//! may trigger a repair, so a witness counts only if its first read through each node reflects that add.
+//! A collection has no local read, so only the final reads show a repair. A key is a *witness* if its last
+//! operation was an acknowledged add during a partition, and no node started afterward. A read may trigger a
+//! repair, so a witness counts only if no poll has read it, and its first read through each node reflects that add.
 //! A quorum read would merge the replicas and hide a stale one, so these reads use the level `one`.
 
 use std::collections::BTreeMap;
@@ -15,9 +15,10 @@ use hearsay_plan::{Fault, Plan, separates_nodes};
 use hearsay_support::NS_PER_MS;
 use hearsay_workloads::{Level, Setting, WorkloadSpec};
 
-use crate::record::final_reads_from;
+use crate::record::{Observation, final_reads_from};
 use crate::schedule::final_reads::ATTEMPTS_MAX;
-use crate::schedule::{HINTS_DRAINED, Load};
+use crate::schedule::polls::is_always_polled;
+use crate::schedule::{HINTS_DRAINED, Load, Topic};
 
 /// The evidence that counts the witnesses which were complete in reads that may have merged several replicas.
 pub(crate) const MERGED_WITNESSES: &str = "keys_read_through_several_replicas";
@@ -85,14 +86,27 @@ pub fn reads_witnesses_at_one(plan: &Plan) -> bool {
 
 /// Returns the witnesses of a run whose workload has ended, the oldest first.
 pub fn witnesses(plan: &Plan, case: &Case) -> Vec<Witness> {
-    CollectionRun::of(plan, case).map(|run| run.witnesses()).unwrap_or_default()
+    let has_polls = Topic::from_plan(plan) == Some(Topic::Collections);
+    let was_polled = |add: &RecordedOperation<'_>| has_polls && is_always_polled(plan, key_of(add));
+    CollectionRun::of(plan, case).map(|run| run.witnesses(was_polled)).unwrap_or_default()
 }
 
 /// Adds the numbers of repaired keys to a pass of `eventual`.
-pub(super) fn count_repairs(plan: &Plan, case: &Case, verdict: &mut Verdict) {
+pub(super) fn count_repairs(plan: &Plan, case: &Case, observations: &[Observation], verdict: &mut Verdict) {
     let is_pass = verdict.checker == "eventual" && verdict.judgement == Judgement::Holds && !case.faults.is_empty();
     let Some(run) = is_pass.then(|| CollectionRun::of(plan, case)).flatten() else { return };
-    let repaired = run.witnesses().iter().filter(|witness| witness.was_repaired_before(&run.final_reads)).count();
+    let mut latest_polls = BTreeMap::new();
+    for observation in observations {
+        if let Observation::Scope { time, keys, .. } = observation {
+            latest_polls.extend(keys.iter().map(|key| (key.as_str(), *time)));
+        }
+    }
+    let was_polled = |add: &RecordedOperation<'_>| {
+        let key = key_of(add);
+        (!latest_polls.is_empty() && is_always_polled(plan, key)) || latest_polls.get(key).copied() > add.invoked_at()
+    };
+    let witnesses = run.witnesses(was_polled);
+    let repaired = witnesses.iter().filter(|witness| witness.was_repaired_before(&run.final_reads)).count();
     if repaired > 0 && !reads_witnesses_at_one(plan) {
         verdict.count(MERGED_WITNESSES, repaired as u64);
         verdict.count("keys_repaired", 0);
@@ -161,7 +175,8 @@ impl<'a> CollectionRun<'a> {
         last_uses.filter(|add| self.fault_around(add, withholds).is_some() && self.precedes_start(add)).count()
     }
 
-    fn witnesses(&self) -> Vec<Witness> {
+    /// `was_polled` says whether a poll may have read a key after this last operation on it.
+    fn witnesses(&self, was_polled: impl Fn(&RecordedOperation<'_>) -> bool) -> Vec<Witness> {
         // This setting lets reads repair every key.
         if self.plan.workload.load().settings.get(Setting::ColdKeys) == Some(0) {
             return Vec::new();
@@ -169,6 +184,7 @@ impl<'a> CollectionRun<'a> {
 
         let readers = Vec::from_iter(Load::from_plan(self.plan).readers().map(|(node, _)| node));
         let mut keys = Vec::from_iter(self.uses.values());
+        keys.retain(|uses| !uses.last().is_some_and(&was_polled));
         keys.sort_by_key(|uses| uses.last().map(|last| last.began));
 
         let newest = keys.into_iter().rev().filter_map(|uses| self.witness(uses, &readers));

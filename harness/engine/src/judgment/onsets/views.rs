@@ -18,7 +18,7 @@ pub(super) fn locate(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Lo
     }
 
     let mut state = State::new(setup(plan));
-    let mut differences = Differences::new(true);
+    let mut differences = Differences::default();
     for update in run.records.observations.iter().map(Observation::for_checkers) {
         state.apply(&update);
         differences.follow(&state, &update);

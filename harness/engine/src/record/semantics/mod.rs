@@ -11,7 +11,7 @@ use hearsay_plan::Plan;
 use hearsay_plan::subject::WriteOrder;
 
 use super::Records;
-use crate::schedule::Load;
+use crate::schedule::{Load, Topic};
 use write_order::orders_writes_by_time;
 
 /// Returns the sessions of a run and the knowledge about its order of writes.
@@ -41,7 +41,9 @@ pub(crate) fn derive_semantics(plan: &Plan, case: &Case, records: &Records) -> S
     {
         let promised = subject.promised_models(plan.workload.name());
         semantics.causal_writes = true;
-        semantics.replacements = write_order::replacements(&records.observations);
+        if Topic::from_plan(plan) == Some(Topic::Replicas) {
+            semantics.replacements = write_order::replacements(&records.observations);
+        }
         semantics.final_values = write_order::final_values(plan, case);
 
         // A promise that this run breaks says nothing about the order of its writes.

@@ -1,4 +1,4 @@
-//! Compares the data of the nodes for the step `wait: converged`.
+//! Compares the data of the nodes for the step `wait: converged`, and before a step that could erase a difference.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,16 +7,19 @@ use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
 use hearsay_faults::ActionError;
 use hearsay_faults::{Endpoint, Pair};
-use hearsay_plan::steps::{Operation, is_read};
+use hearsay_plan::steps::{Operation, Step, Task, is_read};
 use hearsay_plan::topology_at;
 use hearsay_support::NS_PER_MS;
 
+use super::Script;
 use crate::execution::operator::{RepairError, repair};
 use crate::execution::pending_work::{Unfinished, await_rest};
 use crate::execution::probe::convergence::{format_entry, undelivered_hints};
-use crate::execution::{Context, Copies, Deadline, NO_VALUE, Pauses, inspect};
+use crate::execution::recovery::POLL_WAIT_MAX;
+use crate::execution::{Context, Copies, Deadline, NO_VALUE, Nemesis, Pauses, inspect};
 use crate::record::{Reply, seconds};
-use crate::schedule::{Topic, keys_of, list, tombstones_collected};
+use crate::schedule::polls::DIFFERENCE_AGE_MIN;
+use crate::schedule::{Topic, keys_of, list, may_stop_nodes, tombstones_collected};
 
 /// The time for which a subject's nodes may all lack an acknowledged change, before the change counts as lost.
 const VISIBLE_WITHIN: u64 = 5_000 * NS_PER_MS;
@@ -117,6 +120,9 @@ impl Agreement {
 
     /// Waits for at most `limit` nanoseconds until two polls in a row find the same data on all of `nodes`. Returns
     /// a description.
+    ///
+    /// A node may forward an ordinary read, so equal results do not show equal replicas. Without local reads, the wait
+    /// therefore also lasts for `converge_within`, after which the replicas of a correct system agree.
     pub(super) async fn await_next(
         &mut self,
         context @ Context { plan, environment, probe }: Context<'_>,
@@ -132,6 +138,7 @@ impl Agreement {
         settle_subject(context, &nodes, planned_ms, limit).await?;
         let is_unscanned = !plan.abilities().lists_entries;
         let deadline = Deadline::after(environment, limit);
+        let convergence = Deadline::of_convergence(environment, plan);
         let mut previous = None;
         let round = async |is_late| {
             let waited = deadline.elapsed();
@@ -147,11 +154,45 @@ impl Agreement {
         self.values = deadline.poll(Pauses::Every(environment.look_interval()), round).await?;
         self.changed = BTreeSet::new();
 
-        let is_indirect = is_unscanned && !plan.has_local_reads() && Topic::from_plan(plan).is_none();
-        if is_indirect {
-            self.check_reach(&nodes, &probe.members())?;
+        let has_local_state = matches!(Topic::from_plan(plan), Some(Topic::Views | Topic::Deliveries));
+        if !is_unscanned || plan.has_local_reads() || has_local_state || nodes.len() < 2 {
+            return Ok(format!("{} agreed", list(nodes.iter())));
         }
-        Ok(format!("{}{} agreed", if is_indirect { "reads through " } else { "" }, list(nodes.iter())))
+        self.check_reach(&nodes, &probe.members())?;
+        convergence.until_used(convergence.limit).await;
+        Ok(format!("reads through {} agreed, and `converge_within` has passed", list(nodes.iter())))
+    }
+}
+
+impl<'a> Nemesis<'a> {
+    /// Polls the sets or counters of the steps once, if the step at `index` stops a node and their latest change has
+    /// had time to spread. `recovery` then sees the differences that the restart would erase.
+    pub(super) async fn poll_collections_before(&mut self, script: &Script<'a>, index: usize) {
+        let plan = self.plan;
+        let Task::Inject { fault, .. } = &plan.steps[index].task else { return };
+        let fault = self.index_of(fault);
+        let Some(observer) = self.observer else { return };
+        let has_collections = Topic::from_plan(plan) == Some(Topic::Collections);
+        if !has_collections || self.triggers.has(fault) || !may_stop_nodes(plan, self.fault(fault)) {
+            return;
+        }
+
+        let is_change = |step: &Step| match &step.task {
+            Task::Operation(operation) => !is_read(&operation.verb, &operation.action),
+            task => matches!(task, Task::Inject { .. } | Task::Heal { .. }),
+        };
+        let Some(latest) = plan.steps[..index].iter().rposition(is_change) else { return };
+        let ended = script.reports.borrow()[latest].to;
+        if !self.obstructing().is_empty() || ended.is_none_or(|time| self.now() < time + DIFFERENCE_AGE_MIN) {
+            return;
+        }
+
+        let operations = plan.steps[..index].iter().filter_map(Step::operation);
+        observer.request_collections(&Vec::from_iter(operations.map(|operation| operation.action.key())));
+        // A poll that has begun at this instant lacks the keys.
+        let requested = self.now() + 1;
+        self.wait_until(self.begin_wait(0), POLL_WAIT_MAX, |_| observer.has_polled_since(requested)).await;
+        observer.request_collections(&[]);
     }
 }
 

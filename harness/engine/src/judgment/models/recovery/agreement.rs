@@ -4,51 +4,53 @@ use std::collections::BTreeSet;
 
 use hearsay_checkers::gossip::{Differences, State, Update};
 
+use super::replay::Replay;
 use super::{Calm, Damage, Doubt, Examination};
 use crate::record::{Observation, SECOND};
 use crate::report::Elapsed;
 use crate::schedule::polls::setup;
 use crate::schedule::{Topic, checks_agreement};
 
+/// The kinds of violation to which the campaign's `converge_within` applies.
+pub(super) const CONVERGENCE_KINDS: [&str; 3] = ["replicas-differ", "missing-member", "former-member"];
+
 /// The longest time after its last confirmation for which a difference is assumed to have lasted.
 const POLL_DELAY_MAX: u64 = SECOND;
 
-/// Returns the first difference that outlasted the limit, or else one that the delays of the machine leave in doubt.
+/// Returns the first difference that outlasted its limit, or else one that the delays of the machine leave in doubt.
 pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a>> {
-    let Examination { run, plan, limit, .. } = *examination;
+    let Examination { run, plan, limit, agreement_limit, .. } = *examination;
+    let shortest = limit.min(agreement_limit.unwrap_or(limit));
     // The first fault can also hide a difference, by restarting its node or by cutting that node off for good.
     let first = run.case.faults.iter().min_by_key(|fault| fault.from)?;
     let warmup = Calm { fault: first, time: 0..first.from, is_last: false };
     let calms = std::iter::once(&warmup).chain(&examination.calms);
-    let long = Vec::from_iter(calms.filter(|calm| calm.time.end - calm.time.start > limit));
+    let long = Vec::from_iter(calms.filter(|calm| calm.time.end - calm.time.start > shortest));
     let last = long.last()?;
-    if !checks_agreement(plan) {
+    if !is_compared(examination) {
         return None;
     }
 
-    let mut state = State::new(setup(plan));
-    let mut differences = Differences::new(Topic::from_plan(plan) == Some(Topic::Views));
+    let delays = &run.records.delays;
+    let mut replay = Replay::of(run, plan);
     let mut doubtful = None;
     for observation in run.records.observations.iter().take_while(|it| it.time() < last.time.end) {
-        let update = observation.for_checkers();
-        state.apply(&update);
-        differences.follow(&state, &update);
+        replay.apply(&observation.for_checkers());
+        let Replay { state, differences, .. } = &replay;
 
         let Observation::Answer { time, .. } = observation else { continue };
-        let Some(calm) = long.iter().find(|calm| (calm.time.start + limit..calm.time.end).contains(time)) else {
+        let Some(calm) = long.iter().find(|calm| (calm.time.start + shortest..calm.time.end).contains(time)) else {
             continue;
         };
-        for (difference, since) in differences.ages(&state) {
-            let start = calm.time.start.max(since);
-            if *time <= start + limit {
+        for (difference, since) in differences.ages(state) {
+            let start = calm.time.start.max(replay.start_of(difference, since, *time));
+            if *time <= start + shortest {
                 continue;
             }
-            let spans_gap = differences.spans_gap(difference);
-            let is_delayed = spans_gap && run.records.delays.lost(start..*time) > 0;
             let damage = |doubt| Damage {
                 fault: calm.fault,
-                kind: difference.kind(&state),
-                clause: difference.describe(&state),
+                kind: difference.kind(state),
+                clause: difference.describe(state),
                 error: None,
                 operation: None,
                 since: start,
@@ -56,39 +58,57 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
                 differed_at: (since < calm.fault.from).then_some(since),
                 doubt,
             };
-            if is_delayed {
-                doubtful.get_or_insert_with(|| damage(Some(Doubt::Delays)));
-            } else if examination.deadline(start) < difference.confirmed_until(&state) {
+            let confirmed = difference.confirmed_until(state);
+            let is_late = agreement_limit.is_some_and(|limit| {
+                let serving = start.max(state.latest_return());
+                !difference.awaits_failover(state) && examination.after(serving, limit) < confirmed
+            });
+            // A short limit leaves no time for the reaction to a delay, such as a reconnection.
+            let recent = confirmed.saturating_sub(shortest)..confirmed;
+            let is_disturbed = || delays.disturb(&recent) || delays.may_have_triggered(recent.start);
+
+            if differences.spans_gap(difference) && delays.lost(start..*time) > 0 {
+                if is_late || *time > start + limit {
+                    doubtful.get_or_insert_with(|| damage(Some(Doubt::Delays)));
+                }
+            } else if examination.deadline(start) < confirmed || (is_late && !is_disturbed()) {
                 return Some(damage(None));
+            } else if is_late {
+                doubtful.get_or_insert_with(|| damage(Some(Doubt::Delays)));
             }
         }
     }
     doubtful
 }
 
-/// Returns whether the last polls show a difference.
-pub(super) fn differs_at_end(Examination { run, plan, .. }: &Examination<'_, '_>) -> bool {
-    let mut state = State::new(setup(plan));
-    let mut differences = Differences::new(Topic::from_plan(plan) == Some(Topic::Views));
-    if checks_agreement(plan) {
-        for update in run.records.observations.iter().map(Observation::for_checkers) {
-            state.apply(&update);
-            differences.follow(&state, &update);
-        }
+/// Returns whether the nodes must agree between the faults. Messages count only if the faults have waited for them.
+fn is_compared(Examination { run, plan, .. }: &Examination<'_, '_>) -> bool {
+    let follows_differences = run.facts.recovery.as_ref().is_some_and(|facts| facts.follows_differences);
+    checks_agreement(plan) && (follows_differences || Topic::from_plan(plan) != Some(Topic::Deliveries))
+}
+
+/// Returns whether the polls after the workload show a difference.
+pub(super) fn differs_at_end(examination @ Examination { run, plan, .. }: &Examination<'_, '_>) -> bool {
+    if !is_compared(examination) || Topic::from_plan(plan) == Some(Topic::Collections) {
+        return false;
     }
-    differences.ages(&state).next().is_some()
+    let mut replay = Replay::of(run, plan);
+    for observation in &run.records.observations {
+        replay.apply(&observation.for_checkers());
+    }
+    replay.differences.ages(&replay.state).next().is_some()
 }
 
 /// Returns for each calm period the time until the polls showed an agreement, unless they showed nothing.
 pub(super) fn times(examination: &Examination<'_, '_>) -> Vec<Option<Elapsed>> {
     let Examination { run, plan, ref calms, .. } = *examination;
     let topic = Topic::from_plan(plan);
-    if matches!(topic, None | Some(Topic::Deliveries)) {
+    if matches!(topic, None | Some(Topic::Deliveries | Topic::Collections)) {
         return vec![None; calms.len()];
     }
     let has_views = topic == Some(Topic::Views);
     let mut state = State::new(setup(plan));
-    let mut differences = Differences::new(has_views);
+    let mut differences = Differences::default();
     let mut observations = run.records.observations.iter().peekable();
 
     let mut last_faults = run.records.observations.iter().rfind(|it| matches!(it, Observation::Faults { .. }));

@@ -6,6 +6,8 @@
 //! unread_keys.rs finds the keys that no final read could read
 //! refusals.rs    finds that no write has succeeded since the faults
 //! agreement.rs   finds the differences between the nodes that lasted
+//! erasures.rs    finds the differences that a fault may have erased
+//! replay.rs      replays the polls for both
 //! ```
 //!
 //! Invariants:
@@ -13,8 +15,10 @@
 //! - Only periods without any fault count.
 
 mod agreement;
+mod erasures;
 mod outages;
 mod refusals;
+mod replay;
 mod shortfall;
 mod unread_keys;
 
@@ -30,6 +34,7 @@ use hearsay_workloads::RECOVERY;
 use crate::judgment::Run;
 use crate::record::{DISTURBING_PERCENT, RunRecord, final_reads_from, load_end, seconds};
 use crate::report::{Elapsed, RecoveryTimes};
+use crate::schedule::polls::agreement_limit;
 use crate::schedule::{Topic, list, recovery_limit};
 
 /// The evidence with the time at which a violation was complete.
@@ -111,6 +116,8 @@ struct Examination<'r, 'a> {
     plan: &'a Plan,
     calms: Vec<Calm<'a>>,
     limit: u64,
+    /// The campaign's own limit for a difference between nodes that answer.
+    agreement_limit: Option<u64>,
 }
 
 impl<'r, 'a> Examination<'r, 'a> {
@@ -130,15 +137,21 @@ impl<'r, 'a> Examination<'r, 'a> {
             let time = fault.to..next.map_or(ended, |next| next.from);
             calms.extend((!time.is_empty()).then_some(Calm { fault, time, is_last: next.is_none() }));
         }
-        Some(Examination { run, plan, calms, limit })
+        let follows_differences = run.facts.recovery.as_ref().is_some_and(|facts| facts.follows_differences);
+        let agreement_limit = if follows_differences { agreement_limit(plan) } else { None };
+        Some(Examination { run, plan, calms, limit, agreement_limit })
     }
 
     /// Returns the time at which the limit has passed after `start`, without the delays of the machine.
     fn deadline(&self, start: u64) -> u64 {
+        self.after(start, self.limit)
+    }
+
+    /// Works like [`Examination::deadline`] for any limit.
+    fn after(&self, start: u64, limit: u64) -> u64 {
         // Each round adds the delays of the time that the previous round has added.
         const ROUNDS_MAX: usize = 100;
-        let extend =
-            |end: &u64| Some(start + self.limit + self.run.records.delays.lost(start..*end)).filter(|it| it > end);
+        let extend = |end: &u64| Some(start + limit + self.run.records.delays.lost(start..*end)).filter(|it| it > end);
         std::iter::successors(Some(start), extend).take(ROUNDS_MAX).last().unwrap_or(start)
     }
 
@@ -219,6 +232,9 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
             let sentence = format!("Hearsay's probes did not verify the recovery from {} ({}).", fault.id, fault.name);
             return Some(verdict.unknown(Reason::NotObserved, sentence));
         }
+        if let Some(reason) = erasures::examine(&examination) {
+            return Some(verdict.unknown(Reason::NotObserved, reason));
+        }
         let has_operations =
             service.times.iter().any(Option::is_some) || Topic::from_plan(examination.plan) == Some(Topic::Views);
         let times = examination.calms.iter().zip(service.times).filter_map(|(calm, time)| Some((calm.fault, time?)));
@@ -257,13 +273,12 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
         verdict.count(DIFFERED_AT, time / NS_PER_MS);
     }
     verdict.count(OVERDUE_AT, first.until / NS_PER_MS);
-    Some(verdict.because(
-        Judgement::Violated,
-        format!(
-            "If the system needs more time, raise `phases.converge_within` above the limit of {}.",
-            seconds(examination.limit)
-        ),
-    ))
+    let limit = match examination.agreement_limit {
+        Some(limit) if agreement::CONVERGENCE_KINDS.contains(&first.kind) => seconds(limit),
+        _ => seconds(examination.limit),
+    };
+    let help = format!("If the system needs more time, raise `phases.converge_within` above the limit of {limit}.");
+    Some(verdict.because(Judgement::Violated, help))
 }
 
 /// Returns the times of the recovery from each fault that left no other fault active.

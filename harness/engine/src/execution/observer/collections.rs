@@ -1,0 +1,56 @@
+//! Limits the polls of sets and counters, which have no local read.
+//!
+//! An ordinary read may repair a key. After the last restart, the polls therefore spare most cold keys, which are the
+//! only evidence of anti-entropy. They read the keys of a scenario's steps only on request.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+
+use hearsay_plan::Plan;
+
+use super::{Keys, Observer};
+use crate::schedule::polls::is_always_polled;
+
+/// The state that decides which sets and counters a poll may read.
+pub(super) struct Collections {
+    /// The ID of the last fault that starts a node.
+    last_restart: Option<String>,
+    is_restart_ahead: Cell<bool>,
+    requested: RefCell<Keys>,
+}
+
+impl Collections {
+    pub(super) fn of(plan: &Plan) -> Collections {
+        let mut healed = plan.faults.iter().filter(|planned| plan.lasting_fault.as_ref() != Some(&planned.id));
+        let last_restart = healed.rfind(|planned| planned.fault.restarts() || planned.fault.changes_ring());
+        Collections {
+            last_restart: last_restart.map(|planned| planned.id.clone()),
+            is_restart_ahead: Cell::new(last_restart.is_some() && !plan.is_scenario()),
+            requested: RefCell::default(),
+        }
+    }
+
+    pub(super) fn note_faults(&self, is_active: impl Fn(&String) -> bool) {
+        if self.last_restart.as_ref().is_some_and(is_active) {
+            self.is_restart_ahead.set(false);
+        }
+    }
+
+    /// Returns the sorted keys of a poll, given the keys that are due.
+    pub(super) fn scope(&self, plan: &Plan, mut keys: Keys) -> Keys {
+        if !self.is_restart_ahead.get() {
+            keys.retain(|key| is_always_polled(plan, key));
+        }
+        keys.extend(self.requested.borrow().iter().cloned());
+        keys.sort_unstable();
+        keys.dedup();
+        keys
+    }
+}
+
+impl Observer<'_> {
+    /// Adds some sets or counters to every poll, in place of those of the previous call.
+    pub(crate) fn request_collections(&self, keys: &[&str]) {
+        self.collections.requested.replace(keys.iter().copied().map(Rc::from).collect());
+    }
+}
