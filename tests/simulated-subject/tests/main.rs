@@ -2,6 +2,7 @@
 
 mod calibration;
 mod cases;
+mod differences;
 mod dynamo;
 mod final_reads;
 mod lasting;

@@ -1,10 +1,12 @@
 //! Polls the nodes for their local state while the workload runs, and afterward until they agree.
 
+mod collections;
+mod differences;
+
 use std::cell::{Cell, Ref, RefCell};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::{pending, poll_fn};
-use std::ops::Range;
 use std::pin::pin;
 use std::rc::Rc;
 use std::task::Poll;
@@ -13,8 +15,7 @@ use std::time::Duration;
 use futures::future::{Either, join_all, select, try_join, try_join_all};
 use hearsay_checkers::Case;
 use hearsay_checkers::gossip::{
-    CONVERGENCE, Changes, Difference, Differences, Facts, Item, Node, State, broadcast, count_copies, membership,
-    replicas,
+    CONVERGENCE, Changes, Differences, Facts, Item, Node, State, broadcast, count_copies, membership, replicas,
 };
 use hearsay_core::metadata::MemberState;
 use hearsay_core::{ClientRequest, ClientResponse, NodeId};
@@ -23,6 +24,7 @@ use hearsay_plan::Plan;
 use hearsay_support::NS_PER_MS;
 use hearsay_workloads::WorkloadSpec;
 
+pub(crate) use self::differences::Sighting;
 use super::probe::convergence::watch_time;
 use super::{ClusterProbe, Context, Deadline, Environment, Pauses, PolledKeys, before};
 use crate::record::{Faults, Observation, Records, Reply, derive_semantics, facts_of};
@@ -40,8 +42,6 @@ const LATE_ROUNDS_MAX: u32 = 2;
 const POLL_MAX: u64 = 2_500 * NS_PER_MS;
 /// The duration of a short poll, which has to fit in a fault.
 const SHORT_POLL: u64 = 1_000 * NS_PER_MS;
-/// The number of differences that a wait follows at once.
-const PREFERRED_MAX: usize = 32;
 
 /// Polls the nodes of a run and stores their answers.
 pub(crate) struct Observer<'a> {
@@ -55,6 +55,7 @@ pub(crate) struct Observer<'a> {
     added_operations: Cell<usize>,
     state: RefCell<State>,
     differences: RefCell<Differences>,
+    collections: collections::Collections,
     /// Whether a view has become wrong without a fault at any time of the run.
     pub(crate) had_relapse: Cell<bool>,
     /// The keys that every poll includes, because the run waits for their replicas to agree.
@@ -86,7 +87,7 @@ impl<'a> Observer<'a> {
         };
         let keys = RefCell::new(PolledKeys::of(plan));
         let state = State::new(setup(plan)).into();
-        let differences = Differences::new(topic == Topic::Views).into();
+        let differences = differences::start(plan).into();
         Some(Observer {
             plan,
             environment,
@@ -97,6 +98,7 @@ impl<'a> Observer<'a> {
             added_operations: Cell::new(0),
             state,
             differences,
+            collections: collections::Collections::of(plan),
             had_relapse: Cell::new(false),
             preferred: RefCell::default(),
             answered: RefCell::default(),
@@ -106,7 +108,9 @@ impl<'a> Observer<'a> {
     fn keys(&self) -> Ref<'_, PolledKeys> {
         if let Some(pace) = self.environment.pace() {
             let added = &pace.state().added;
-            self.keys.borrow_mut().add(&added[self.added_operations.replace(added.len())..]);
+            let added = &added[self.added_operations.replace(added.len())..];
+            self.keys.borrow_mut().add(added);
+            differences::note_publishes(&mut self.differences.borrow_mut(), self.plan, added);
         }
         self.keys.borrow()
     }
@@ -117,17 +121,6 @@ impl<'a> Observer<'a> {
         self.differences.borrow_mut().follow(&self.state.borrow(), &update);
         self.had_relapse.update(|had| had || self.has_relapse());
         self.environment.keep_observation(observation)
-    }
-
-    /// Adds the keys of some differences to the polls, and returns the period for which each is known to have lasted.
-    /// `selects` also gets the start of that period.
-    pub(crate) fn prefer_differences(&self, selects: impl Fn(&Difference, u64) -> bool) -> Vec<Range<u64>> {
-        let state = self.state.borrow();
-        let differences = self.differences.borrow();
-        let ages = differences.ages(&state).filter(|(difference, since)| selects(difference, *since));
-        let selected = Vec::from_iter(ages.take(PREFERRED_MAX));
-        self.preferred.replace(selected.iter().filter_map(|(difference, _)| difference.key()).map(Rc::from).collect());
-        selected.into_iter().map(|(difference, since)| since..difference.confirmed_until(&state)).collect()
     }
 
     /// Returns whether a view has recently become wrong without a fault.
@@ -176,6 +169,7 @@ impl<'a> Observer<'a> {
     pub(super) fn record_faults(&self) -> HarnessResult<()> {
         let active = self.probe.injector.active_with(|filter| filter.blocks_all());
         let ids = self.probe.injector.in_force();
+        self.collections.note_faults(|id| ids.contains(id));
         let mut planned = self.plan.faults.iter().filter(|planned| ids.contains(&planned.id));
         let between_nodes = |pair: &(Endpoint, Endpoint)| match *pair {
             (Endpoint::Node(from), Endpoint::Node(to)) => Some((from, to)),
@@ -219,6 +213,9 @@ impl<'a> Observer<'a> {
                 scope = Some(few).filter(|few| !few.is_empty()).or(scope);
             }
 
+            if self.topic == Topic::Collections {
+                scope = Some(self.collections.scope(self.plan, scope.unwrap_or_else(|| self.keys().all(began))));
+            }
             if let Some(scope) = scope.as_mut()
                 && !self.preferred.borrow().is_empty()
             {
@@ -234,7 +231,7 @@ impl<'a> Observer<'a> {
                 self.answered.borrow_mut().insert(Node(node.0), began);
                 let time = self.environment.now().saturating_sub(began).checked_div(count);
                 if let Some(time) = time
-                    && self.topic == Topic::Replicas
+                    && matches!(self.topic, Topic::Replicas | Topic::Collections)
                 {
                     let [_, older, newer] = latest_times.map(|known| if known == 0 { time } else { known });
                     latest_times = [older, newer, time];
@@ -282,6 +279,10 @@ impl<'a> Observer<'a> {
     /// Polls all nodes in rounds until their agreement has lasted, or until they disagree after the deadline.
     /// The deadline counts from the time `began`. Returns whether they still disagreed at the deadline.
     pub(crate) async fn await_agreement(&self, began: u64) -> HarnessResult<bool> {
+        if self.topic == Topic::Collections {
+            // The final reads compare them.
+            return Ok(false);
+        }
         let deadline = Deadline::of_convergence(self.environment, self.plan);
         deadline.count_from(began);
         self.environment.phase("waiting for the nodes to agree", Some(Duration::from_nanos(deadline.limit)));
@@ -344,7 +345,7 @@ impl<'a> Observer<'a> {
             Topic::Views if self.plan.changes_addresses() => {
                 is_late || has_lasted(setup(self.plan).detect_within.unwrap_or(0).max(DETECTION_TIME))
             }
-            Topic::Views | Topic::PendingWork => true,
+            Topic::Views | Topic::Collections | Topic::PendingWork => true,
             Topic::Deliveries => is_late || watch.agreed_since.is_some(),
             Topic::Replicas => has_lasted(watch_time(self.plan, watch.has_relapsed)),
         }
@@ -356,7 +357,7 @@ impl<'a> Observer<'a> {
         let runs = |checker: &str| self.plan.expect.contains_key(checker);
         match self.topic {
             Topic::Views => membership::has_converged(&state),
-            Topic::PendingWork => true,
+            Topic::Collections | Topic::PendingWork => true,
             Topic::Replicas => replicas::has_converged_with(&state, changes, facts),
             // `broadcast` is always awaited, because `hearsay check` may ask for it later.
             Topic::Deliveries => {

@@ -82,7 +82,8 @@ fn a_node_gets_new_parameters_at_its_next_start() {
 fn forwarded_reads_do_not_show_that_separated_nodes_have_converged() {
     require!(python);
     let steps = "write: x ; wait: converged ; partition: n2 ; write: x ; wait: converged";
-    run(&place(""), steps, REST, "").expect_code(2).expect_output("Step 5");
+    let rest = format!("{REST}\nphases: {{converge_within: 2s}}");
+    run(&place(""), steps, &rest, "").expect_code(2).expect_output("Step 5");
 }
 
 #[test]

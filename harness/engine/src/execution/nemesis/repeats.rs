@@ -24,7 +24,7 @@ impl Nemesis<'_> {
             if !self.wait_until(self.begin_wait(0), self.limit(), is_verified).await {
                 break;
             }
-            self.await_recovery(index, MAINTENANCE_GAP_MS).await;
+            self.await_recovery(index, MAINTENANCE_GAP_MS).await?;
 
             let began = self.now();
             self.take_step(FaultStep::Inject, index).await?;

@@ -52,7 +52,7 @@ impl Nemesis<'_> {
                     self.repeat_failed_maintenance().await?;
                     self.prepare_lasting_fault().await?;
                 }
-                FaultStep::Inject => self.await_recovery(index, gap_ms).await,
+                FaultStep::Inject => self.await_recovery(index, gap_ms).await?,
                 FaultStep::Heal if self.is_lasting(index) => {}
                 FaultStep::Heal => {
                     self.hold_partition(index).await;

@@ -14,6 +14,15 @@ pub struct RecoveryFacts {
     pub(crate) limit: u64,
     /// The time at which the injection of the first fault began.
     pub(crate) warmup_end: Option<u64>,
+    /// Whether `converge_within` applied during the workload, and no fault was allowed to erase a difference.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) follows_differences: bool,
+    /// The faults that waited for the differences between the nodes.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) awaited: BTreeSet<String>,
+    /// The time at which such a wait ended although a difference was left.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) gave_up_at: Option<u64>,
     /// The requirements that the probes still missed when the limit had passed after the last fault.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) unmet: Option<String>,

@@ -112,6 +112,7 @@ impl<'a> Nemesis<'a> {
             && !script.requests.has_given_up().get()
         {
             environment.progress(position.index as u64, steps.len() as u64);
+            self.poll_collections_before(script, position.index).await;
             script.reports.borrow_mut()[position.index].from = Some(self.now());
             if !matches!(step.task, Task::Await { .. } | Task::Sleep { .. }) {
                 position.last_action = self.now();
