@@ -69,6 +69,10 @@ pub enum Bug {
     ShortScans,
     /// The operator's repair reports success, but it does not copy tombstones.
     RepairSkipsTombstones,
+    /// After a pause, a node takes no data from its peers until it restarts.
+    DeafAfterPause,
+    /// After a pause, a node takes no data from its peers until a partition makes it reconnect.
+    DeafUntilReconnect,
 }
 
 impl Bug {
@@ -97,6 +101,7 @@ impl Bug {
             Bug::ReadsWithoutLeader | Bug::AcknowledgesWithoutMajority => has_registers && has_leader,
             Bug::HangsAtRestart | Bug::StaysReadOnly | Bug::ShardStaysUnreadable | Bug::ShedsWrites => true,
             Bug::IgnoresRestarted | Bug::StopsFollowing => design.has_local_reads && design.write_copies == 1,
+            Bug::DeafAfterPause | Bug::DeafUntilReconnect => design.promises_convergence() && design.write_copies == 1,
             Bug::NeverFailsOver => has_leader && design.outlives_node,
             Bug::LeavesRing => design.has_local_reads,
             Bug::DropsOldUpdates => has_registers,

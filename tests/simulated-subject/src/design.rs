@@ -78,6 +78,8 @@ pub struct Design {
     pub declares_deletes: bool,
     /// Whether only the subject's repair command compares the replicas of running nodes. Its clients have no tokens.
     pub needs_operator: bool,
+    /// Whether a node without a leader forwards each read to n1 while it can, which hides the lag of its own replica.
+    pub forwards_reads: bool,
 }
 
 /// The reason why a design cannot work.
@@ -105,6 +107,7 @@ impl Default for Design {
             outlives_node: false,
             declares_deletes: true,
             needs_operator: false,
+            forwards_reads: false,
         }
     }
 }
@@ -160,6 +163,7 @@ impl Design {
             outlives_node: false,
             declares_deletes: random.random(),
             needs_operator: false,
+            forwards_reads: false,
         }
     }
 

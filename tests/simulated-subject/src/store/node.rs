@@ -110,6 +110,8 @@ impl Disk {
 /// The state that a node loses when it stops. Times count from the first start of the nodes.
 pub(crate) struct Process {
     pub(crate) is_paused: bool,
+    /// Whether a bug keeps the node from taking data from its peers.
+    pub(super) is_deaf: bool,
     /// The time from which the node accepts connections.
     pub(super) ready_at: Duration,
     /// The time of the next round of anti-entropy.
@@ -134,6 +136,7 @@ impl Process {
     pub(super) fn new(ready_at: Duration, first_round: Duration, peers: Vec<NodeId>) -> Process {
         Process {
             is_paused: false,
+            is_deaf: false,
             ready_at,
             next_round: first_round,
             rounds: 0,

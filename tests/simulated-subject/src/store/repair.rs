@@ -113,7 +113,7 @@ impl Store {
         state.process.as_ref().is_some_and(|process| match self.case.bug {
             Some(Bug::IgnoresRestarted) => process.restarted_peers.contains(&peer),
             Some(Bug::StopsFollowing) => node == SECOND_NODE && state.starts > 1 && process.unread_peers.is_empty(),
-            _ => false,
+            _ => process.is_deaf,
         })
     }
 
@@ -178,6 +178,15 @@ impl Store {
 
     /// Applies the bugs that change a replica in the background.
     pub(super) fn damage_replicas(&mut self) {
+        if self.has(Bug::DeafAfterPause) || self.has(Bug::DeafUntilReconnect) {
+            let reconnects = self.has(Bug::DeafUntilReconnect) && !self.network.blocked.is_empty();
+            for process in self.nodes.iter_mut().filter_map(|node| node.process.as_mut()) {
+                if process.is_deaf && reconnects {
+                    process.cursors.clear();
+                }
+                process.is_deaf = (process.is_deaf || process.is_paused) && !reconnects;
+            }
+        }
         if self.is_due(HINT_INTERVAL)
             && let Some((node, hint)) = self.hint.clone().filter(|(node, _)| self.is_active(*node))
             && self.case.timing.hint_life.is_none_or(|life| self.now < Duration::from_micros(hint.stamp) + life)

@@ -193,7 +193,11 @@ impl Store {
     }
 
     fn read_one_replica(&mut self, node: NodeId, key: Key, token: &Token) -> Result<Response, Failure> {
-        let replica = self.available_replicas(node, key).into_iter().find(|replica| self.call(node, *replica));
+        let mut replicas = self.available_replicas(node, key);
+        if self.case.design.forwards_reads {
+            replicas.sort_by_key(|replica| *replica != NodeId(1));
+        }
+        let replica = replicas.into_iter().find(|replica| self.call(node, *replica));
         let replica = replica.ok_or(Failure::Unavailable)?;
         let response = self.contents(replica, key);
         self.repair_after_read(replica, key);
