@@ -108,7 +108,7 @@ fn a_triggered_restart_that_may_have_erased_a_difference_is_no_pass() {
         let plan = timed(&correct, &workload, &[(PAUSE, 2_000, 3_000), (triggered, 5_000, 8_000)]);
         let broken = with_bug(Bug::DeafAfterPause, correct).run(&plan).unwrap();
         broken.expect(Unknown).expect_text("f2 (crash) may have erased a lasting difference");
-        correct.run(&plan).unwrap().expect(AsExpected);
+        correct.run(&plan).unwrap().expect_text("The cluster recovered from 2 faults.");
     }
 }
 
