@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use hearsay_engine::store::{StoreError, write_json};
 use hearsay_plan::Inputs;
-use hearsay_plan::subject::Password;
+use hearsay_plan::subject::Secret;
 
 use crate::BatchError;
 use crate::channel::{Message, SOCKET, ask};
@@ -34,7 +34,7 @@ pub fn freeze_inputs() -> Result<(), BatchError> {
 /// Reports the error, if a parent process expects a tally.
 pub fn record_failure(error: &dyn std::fmt::Display) {
     // If this fails, the exit code still reports the failure.
-    let _ = report(&Message::Failed(Password::redact_all(&error.to_string())));
+    let _ = report(&Message::Failed(Secret::redact_all(&error.to_string())));
 }
 
 /// Delivers a message, if a parent process expects a tally.

@@ -27,7 +27,7 @@ pub struct Chosen {
     pub campaign: Option<Campaign>,
     /// All overrides, including the values of the axes.
     pub overrides: Vec<Override>,
-    /// The value of each axis, without passwords.
+    /// The value of each axis, without secrets.
     pub combination: Vec<Override>,
 }
 

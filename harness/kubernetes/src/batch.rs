@@ -140,16 +140,16 @@ impl Batch {
         )))
     }
 
-    /// Returns the requested variables, and those that hold the passwords of built-in clients.
+    /// Returns the requested variables, and those that hold the subjects' secrets.
     fn environment(&self) -> Result<BTreeMap<String, String>, Error> {
         let subjects = self.chosen.iter().filter_map(|chosen| chosen.campaign.as_ref()?.subject.as_ref());
-        let passwords = subjects.filter_map(|subject| subject.client.password_variable().map(String::from));
+        let secrets = subjects.flat_map(|subject| subject.secret_variables());
 
         let look_up = |name: String| match (name.split_once('='), env::var(&name)) {
             (None, Ok(value)) => Ok((name, value)),
             (None, Err(error)) => Err(format!("cannot send {name}: {error}\nhelp: export the variable")),
             (Some((name, _)), _) => Err(format!("--env takes no value\nhelp: export {name}, and pass --env {name}")),
         };
-        passwords.chain(self.variables.clone()).map(look_up).collect::<Result<_, _>>().map_err(Error::Input)
+        secrets.chain(self.variables.clone()).map(look_up).collect::<Result<_, _>>().map_err(Error::Input)
     }
 }

@@ -18,15 +18,14 @@ impl Plan {
     }
 
     /// Returns the patterns for a node's log, from the campaign, the subject and the node's role.
-    /// They may contain the client's password.
+    /// They may contain secrets.
     pub fn log_patterns_of(&self, node: NodeId) -> LogPatterns {
         let mut patterns = self.log_patterns.clone();
         if let Some(subject) = self.subject.as_ref().map(|subject| subject.for_node(node)) {
             patterns.forbidden.extend_from_slice(&subject.forbidden_logs);
             patterns.allowed.extend_from_slice(&subject.allowed_logs);
-            if let Ok(Some(password)) = subject.password() {
-                password.fill_in_patterns(patterns.forbidden.iter_mut().chain(&mut patterns.allowed));
-            }
+            subject.fill_in_patterns(&mut patterns.forbidden);
+            subject.fill_in_patterns(&mut patterns.allowed);
         }
         patterns
     }

@@ -18,7 +18,7 @@ use hearsay_engine::sightings::Sightings;
 use hearsay_engine::visible_text;
 use hearsay_faults::{Event, EventMatcher, Trigger};
 use hearsay_plan::Plan;
-use hearsay_plan::subject::Password;
+use hearsay_plan::subject::Secret;
 use nix::errno::Errno;
 use tokio::sync::Notify;
 
@@ -200,7 +200,7 @@ impl EventWatch {
         for piece in bytes.split_inclusive(|byte| *byte == b'\n') {
             line.extend(piece.iter().take(LINE_BYTES_MAX - line.len()));
             if piece.ends_with(b"\n") {
-                let text = Password::redact_all(String::from_utf8_lossy(&mem::take(line)).trim_end());
+                let text = String::from_utf8_lossy(&mem::take(line)).trim_end().to_owned();
                 let visible = Event::Log(visible_text(&text));
                 let raw = Event::Log(text);
 
@@ -245,6 +245,12 @@ impl EventWatch {
     }
 
     fn observe(&self, state: &mut State, node: NodeId, event: &Event, new_path: Option<&str>) {
+        // A user's pattern refers to the line as it was printed, and that of a search to the line as it was stored.
+        let printed = event;
+        let redacted = if let Event::Log(line) = event { Some(Event::Log(Secret::redact_all(line))) } else { None };
+        let event = redacted.as_ref().unwrap_or(event);
+        let forms = if event == printed { &[event][..] } else { &[event, printed][..] };
+
         if let Some((began, sightings)) = state.record.as_mut()
             && !matches!(event, Event::After(_))
         {
@@ -252,13 +258,15 @@ impl EventWatch {
         }
 
         if let Event::Log(line) = event {
-            for awaited in state.awaited.values_mut().filter(|awaited| awaited.matcher.matches(event, None)) {
-                awaited.latest.insert(node, (Instant::now(), line.chars().take(QUOTED_CHARS_MAX).collect()));
+            for awaited in state.awaited.values_mut() {
+                if forms.iter().any(|form| awaited.matcher.matches(form, None)) {
+                    awaited.latest.insert(node, (Instant::now(), line.chars().take(QUOTED_CHARS_MAX).collect()));
+                }
             }
         }
 
         let Some(armed) = state.armed.as_mut().filter(|armed| armed.firing.is_none()) else { return };
-        if !armed.trigger.nodes.contains(&node) || !armed.matcher.matches(event, new_path) {
+        if !armed.trigger.nodes.contains(&node) || !forms.iter().any(|form| armed.matcher.matches(form, new_path)) {
             return;
         }
 

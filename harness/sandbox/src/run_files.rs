@@ -1,4 +1,4 @@
-//! Completes the files of a run: keeps passwords out of them, and reports incomplete logs and a full store.
+//! Completes the files of a run: keeps secrets out of them, and reports incomplete logs and a full store.
 
 use std::io::{ErrorKind, Write};
 use std::os::unix::fs::MetadataExt;
@@ -10,7 +10,7 @@ use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::{JsonLines, RunDirectory, StoreError};
 use hearsay_engine::{Fact, FaultLine, RunOutcome};
 use hearsay_plan::Plan;
-use hearsay_plan::subject::Password;
+use hearsay_plan::subject::Secret;
 use hearsay_workloads::CommandSpec;
 use nix::time::ClockId;
 use serde_json::Value;
@@ -81,7 +81,7 @@ pub(crate) fn reserve_space(directory: &Path) -> std::io::Result<std::fs::File> 
     Ok(file)
 }
 
-/// Stores the facts without any password that their messages quote. The logs are already redacted.
+/// Stores the facts without any secret that their messages quote. The logs are already redacted.
 pub(crate) fn save_facts(plan: &Plan, directory: &RunDirectory, mut facts: Facts) -> Result<(), StoreError> {
     if plan.subject.is_none() {
         // The simulator must be able to reproduce the signature, and it knows only the message.
@@ -89,25 +89,26 @@ pub(crate) fn save_facts(plan: &Plan, directory: &RunDirectory, mut facts: Facts
             exit.signature.clone_from(&exit.crash);
         }
     }
-    if let Some(password) = plan.subject.as_ref().and_then(|subject| subject.password().ok()?) {
-        let incidents = facts.incidents.iter_mut().map(|incident| &mut incident.problem.message);
-        for message in facts.exits.iter_mut().map(|exit| &mut exit.message).chain(incidents) {
-            *message = password.redact(message);
-        }
+    let incidents = facts.incidents.iter_mut().map(|incident| &mut incident.problem.message);
+    for message in facts.exits.iter_mut().map(|exit| &mut exit.message).chain(incidents) {
+        *message = Secret::redact_all(message);
     }
     facts.save(directory)
 }
 
 /// Stores the histories of the programs as the history of a workload that `began` at this time.
 pub(crate) fn merge_histories(spec: &CommandSpec, directory: &RunDirectory, began: Instant) -> Result<(), StoreError> {
+    // A failure is reported after the run, when the redaction is repeated.
+    let _ = crate::kept_data::redact_histories(directory);
+
     let start_on = |clock: ClockId| Duration::from(clock.now().ok()?).checked_sub(began.elapsed()).map(nanoseconds);
     let clocks = Vec::from_iter([ClockId::CLOCK_REALTIME, ClockId::CLOCK_MONOTONIC].into_iter().filter_map(start_on));
     hearsay_engine::store_history(spec, directory, &clocks, nanoseconds(began.elapsed()))
 }
 
-/// Appends a fault record without any password that its evidence quotes.
+/// Appends a fault record without any secret that its evidence quotes.
 pub(crate) fn append_fault_line(file: &mut JsonLines, line: &FaultLine<'_>) -> Result<(), StoreError> {
-    if Password::all_in_use().is_empty() {
+    if Secret::all_in_use().is_empty() {
         return file.append(line);
     }
 
@@ -117,10 +118,10 @@ pub(crate) fn append_fault_line(file: &mut JsonLines, line: &FaultLine<'_>) -> R
 }
 
 /// Redacts the free text in a fault record. Other strings are names, which must stay readable even
-/// if a short password happens to occur in them.
+/// if a short secret happens to occur in them.
 fn redact_evidence(value: &mut Value, is_text: bool) {
     match value {
-        Value::String(text) if is_text => *text = Password::redact_all(text),
+        Value::String(text) if is_text => *text = Secret::redact_all(text),
         Value::Array(items) => {
             for item in items.iter_mut() {
                 redact_evidence(item, is_text);

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use hearsay_engine::RunReport;
 use hearsay_engine::exit::{EXIT_USAGE, Outcome};
-use hearsay_plan::subject::Password;
+use hearsay_plan::subject::Secret;
 use hearsay_report::{Layout, escape, verdict_line};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
@@ -160,17 +160,17 @@ pub(crate) fn print_stderr(line: &str) {
 
 /// Prints an error to stderr. The caller chooses the exit code.
 pub(crate) fn print_error(error: &dyn std::fmt::Display) {
-    print_stderr(&format!("error: {}", without_passwords(error)));
+    print_stderr(&format!("error: {}", without_secrets(error)));
 }
 
 /// Prints a warning to stderr.
 pub(crate) fn warn(warning: &dyn std::fmt::Display) {
-    print_stderr(&format!("warning: {}", without_passwords(warning)));
+    print_stderr(&format!("warning: {}", without_secrets(warning)));
 }
 
 /// Redacts a diagnostic, which may quote an option or a line of a campaign.
-fn without_passwords(diagnostic: &dyn std::fmt::Display) -> String {
-    Password::redact_all(&diagnostic.to_string())
+fn without_secrets(diagnostic: &dyn std::fmt::Display) -> String {
+    Secret::redact_all(&diagnostic.to_string())
 }
 
 /// Whether `--json` was given.
@@ -190,7 +190,7 @@ struct JsonError<'a> {
 
 fn print_json_error(outcome: &str, error: &dyn std::fmt::Display, exit_code: u8) {
     if JSON.load(Ordering::Relaxed) {
-        print_json(&JsonError { outcome, exit_code, error: without_passwords(error) });
+        print_json(&JsonError { outcome, exit_code, error: without_secrets(error) });
     }
 }
 

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_plan::Zones;
-use hearsay_plan::subject::{ConfiguredClient, Password};
+use hearsay_plan::subject::{ConfiguredClient, Secret};
 use hearsay_sandbox::Network;
 use hearsay_workloads::Settings;
 use tokio::net::TcpStream;
@@ -35,7 +35,7 @@ pub struct Endpoints {
     /// The number of nodes that are members at the start. The others are spares.
     initial_members: usize,
     options: Option<Arc<ConfiguredClient>>,
-    password: Option<Password>,
+    password: Option<Secret>,
     settings: Arc<Settings>,
     pub(crate) zones: Arc<Zones>,
     /// Set once a client has created the stream that holds the workload's data.
@@ -68,7 +68,7 @@ impl Endpoints {
     }
 
     /// Adds the options with which a built-in client connects.
-    pub(crate) fn with_options(self, options: &ConfiguredClient, password: Option<Password>) -> Endpoints {
+    pub(crate) fn with_options(self, options: &ConfiguredClient, password: Option<Secret>) -> Endpoints {
         Endpoints { options: Some(Arc::new(options.clone())), password, ..self }
     }
 
@@ -111,7 +111,7 @@ impl Endpoints {
     }
 
     pub(crate) fn password(&self) -> Option<&str> {
-        self.password.as_ref().map(Password::expose)
+        self.password.as_ref().map(Secret::expose)
     }
 
     pub(crate) fn database(&self) -> Option<&str> {

@@ -191,8 +191,8 @@ fn host_program(name: &str) -> String {
 /// Returns the beginning of a command as a single line, which identifies it in reports.
 fn short_name(arguments: &[String]) -> String {
     const CHARACTERS_MAX: usize = 80;
-    // Redaction comes first, because cutting the line could split a password.
-    let line = hearsay_plan::subject::Password::redact_all(&arguments.join(" "));
+    // Redaction comes first, because cutting the line could split a secret.
+    let line = hearsay_plan::subject::Secret::redact_all(&arguments.join(" "));
     let line = line.split_whitespace().collect::<Vec<_>>().join(" ");
     match line.char_indices().nth(CHARACTERS_MAX) {
         Some((end, _)) => format!("{} ...", &line[..end]),

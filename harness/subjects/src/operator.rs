@@ -210,10 +210,9 @@ impl SubjectOperator {
             .map_err(|error| ActionError(format!("{CANNOT_CONNECT}{address}: {error}")))
     }
 
-    /// Removes the client's password from a text.
+    /// Removes all secrets from a text.
     pub(crate) fn redact(&self, text: &str) -> String {
-        let password = self.places.subject.password().ok().flatten();
-        password.map_or_else(|| text.to_owned(), |password| password.redact(text))
+        hearsay_plan::subject::Secret::redact_all(text)
     }
 
     /// Builds a command for the clients' network, with the placeholders of a node.

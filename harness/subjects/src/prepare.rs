@@ -10,7 +10,7 @@ use crate::installed::is_installed;
 use crate::node_command::main_arguments;
 use crate::versions::has_upgrade;
 
-/// The reason why this machine cannot run a subject. The message contains no password.
+/// The reason why this machine cannot run a subject. The message contains no secret.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct PrepareError(String);
@@ -24,8 +24,7 @@ pub fn prepare(plan: &Plan, announce: impl Fn(&str)) -> Result<(), PrepareError>
     let Some(subject) = &plan.subject else { return Ok(()) };
     let subject = subject.filled_in().map_err(|error| PrepareError(error.to_string()))?;
     crate::programs::check_installed(plan, &subject).map_err(PrepareError)?;
-    let password = subject.password().ok().flatten();
-    let redact = |text: &str| password.as_ref().map_or_else(|| text.to_owned(), |password| password.redact(text));
+    let redact = hearsay_plan::subject::Secret::redact_all;
     let faults: BTreeSet<&str> = plan.faults.iter().filter_map(|planned| planned.fault.custom_name()).collect();
 
     let mut roles = subject.roles.iter().map(|(_, role)| role);

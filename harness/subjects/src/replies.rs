@@ -4,6 +4,7 @@
 use std::fmt::Display;
 
 use hearsay_engine::ReplyError;
+use hearsay_plan::subject::Secret;
 use serde_json::Value;
 
 use crate::Answer;
@@ -12,7 +13,7 @@ use crate::Answer;
 const QUOTED_MAX: usize = 100;
 
 /// The result of an operation whose successful reply contained `value`, which no client wrote. The
-/// reason has the entire value, so that a password in it can still be recognized.
+/// reason has the entire value, so that a secret in it can still be recognized.
 pub(crate) fn corrupt(value: impl Display) -> Answer {
     Answer::Unknown(ReplyError::CorruptReply.encode(value))
 }
@@ -31,8 +32,9 @@ pub(crate) fn corruption(answer: &Answer) -> Option<String> {
     })
 }
 
-/// Returns the start of a text, without control characters.
+/// Returns the start of a text, without secrets and control characters.
 pub(crate) fn excerpt(text: &str) -> String {
+    let text = Secret::redact_all(text);
     let escape = |c: char| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() };
     let rest = text.chars().nth(QUOTED_MAX).map(|_| "...".to_owned());
     text.chars().take(QUOTED_MAX).map(escape).chain(rest).collect()

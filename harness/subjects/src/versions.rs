@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use hearsay_core::NodeId;
-use hearsay_plan::subject::Role;
+use hearsay_plan::subject::{IN_FILES, Role};
 use hearsay_plan::{Fault, Plan, Subject};
 use hearsay_sandbox::Sandbox;
 use hearsay_sandbox::image::{self, ImageRoot};
@@ -64,6 +64,11 @@ impl Version {
         }
         on_node.share(files, files);
         on_node.share(data, data);
+        for (target, source) in self.role.iter().flat_map(|role| &role.mounts) {
+            if let Some(name) = source.strip_prefix(IN_FILES) {
+                on_node.share(Path::new(files).join(name), target);
+            }
+        }
         if let Some(path) = &self.subject.data_mount {
             on_node.share_as_volume(data, path);
         }

@@ -52,6 +52,8 @@ const RECHECKS_MAX: u32 = 3;
 /// The settings of a search.
 #[derive(Clone, Debug)]
 pub struct Options {
+    /// The variables that pass the secrets of `--set` to the runs.
+    pub secrets: Vec<(String, hearsay_plan::subject::Secret)>,
     /// The seed of all choices.
     pub seed: u64,
     /// No new site is tried after this time.
@@ -98,6 +100,7 @@ impl Options {
         let shard = shard.unwrap_or(Shard::WHOLE);
         let state = store.join(name + ".json");
         Options {
+            secrets: campaign.subject.iter().flat_map(|subject| subject.given_secrets()).collect(),
             seed: 0,
             time,
             jobs: 1,

@@ -6,7 +6,7 @@ use hearsay_plan::Subject;
 use hearsay_plan::campaign::Campaign;
 use serde::{Deserialize, Serialize};
 
-/// The hashes of a parsed campaign. They ignore comments, layout, descriptions, the password and
+/// The hashes of a parsed campaign. They ignore comments, layout, descriptions, secrets and
 /// the location of the subject file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Fingerprint {
@@ -37,6 +37,7 @@ fn hash_subject(mut subject: Subject, campaign_file: &Path) -> String {
         subject.folder = relative.to_owned();
     }
     subject.about.clear();
+    subject.forget_secret_files();
 
     // A subject that cannot be serialized cannot be run either.
     let mut stored = serde_json::to_value(subject).unwrap_or_default();

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use super::parse::parse_in;
 use super::types::Campaign;
 use crate::inputs;
-use crate::subject::{self, SubjectError, is_subject, standard_campaign, standard_workloads};
-use hearsay_faults::reading::{Mistakes, join};
+use crate::subject::{self, SubjectError, is_subject, standard_campaign, standard_workloads, without_secret_lines};
+use hearsay_faults::reading::{Mistakes, Node, Value, join};
 
 /// The maximum size of a campaign file, in bytes.
 const FILE_SIZE_MAX: u64 = 1 << 20;
@@ -37,8 +37,15 @@ pub enum CampaignError {
     #[error(transparent)]
     Subject(#[from] SubjectError),
     /// The file is not a valid campaign.
-    #[error(transparent)]
-    Mistakes(#[from] Mistakes),
+    #[error("{}", without_secret_lines(&.0.to_string()))]
+    Mistakes(Mistakes),
+}
+
+// The errors are no `source`, because printing them could quote a secret.
+impl From<Mistakes> for CampaignError {
+    fn from(mistakes: Mistakes) -> CampaignError {
+        CampaignError::Mistakes(mistakes)
+    }
 }
 
 fn shipped_names() -> impl Iterator<Item = &'static str> {
@@ -62,8 +69,10 @@ fn help_for_unknown(name: &str, known: &str) -> String {
 ///
 /// Returns an error if the campaign does not exist, cannot be read or is invalid.
 pub fn load(name_or_path: &str) -> Result<Campaign, CampaignError> {
-    let Source { file, text, directory } = find(name_or_path, None)?;
-    Ok(parse_in(&file, &text, &directory)?.with_concealed_patterns())
+    let source = find(name_or_path, None)?;
+    let campaign = parse_in(&source.file, &source.text, &source.directory)?;
+    let files = Node::parse(&source.text).map(|root| source.files(&root)).unwrap_or_default();
+    Ok(campaign.with_secrets_concealed(&files))
 }
 
 /// The text of a campaign.
@@ -73,6 +82,20 @@ pub(crate) struct Source {
     pub(crate) text: String,
     /// The directory to which the path of a subject file is relative.
     pub(super) directory: PathBuf,
+}
+
+impl Source {
+    /// Returns the paths that the campaign with the tree `root` and its subject have, if they are files.
+    pub(super) fn files(&self, root: &Node) -> Vec<PathBuf> {
+        let mut files = vec![PathBuf::from(&self.file)];
+        if let Value::Map(entries) = &root.value
+            && let Some((_, subject)) = entries.iter().find(|(key, _)| key.name == "subject")
+            && let Value::Text(name) = &subject.value
+        {
+            files.push(self.directory.join(name));
+        }
+        files
+    }
 }
 
 /// Returns the text of the campaign that [`load`] parses. `nodes` replaces the subject's number of

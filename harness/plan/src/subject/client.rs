@@ -7,7 +7,7 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::password::{Password, PasswordSource};
+use super::secrets::{PasswordSource, Secret};
 use super::{Command, MaelstromNetwork};
 
 const ALLOWED: &str =
@@ -122,7 +122,7 @@ struct Keys {
     name: Option<String>,
     port: Option<NonZeroU16>,
     user: Option<String>,
-    password: Option<Password>,
+    password: Option<Secret>,
     password_env: Option<String>,
     password_from: Option<PathBuf>,
     database: Option<String>,

@@ -2,17 +2,19 @@
 
 use std::path::{Component, Path};
 
+use super::secrets::PLACEHOLDER_PREFIX;
 use super::{Role, Subject};
 
 /// The first word of a command on the clients' network that runs a program of the node's image.
 pub const IN_IMAGE: &str = "{in_image}";
+/// The start of a source in `mounts` that names an entry of `files`.
+pub const IN_FILES: &str = "{files}/";
 /// The keys whose commands may begin with [`IN_IMAGE`].
 const HELPER_KEYS: [&str; 6] = ["setup", "listening", "ready", "leader", "leave", "faults"];
 
-/// Returns whether a text has a placeholder that is still unfilled when the nodes start. A password
-/// such as `postgres` is concealed even in the name of an image.
+/// Returns whether a text has a placeholder that is still unfilled when the nodes start.
 fn has_placeholder(text: &str) -> bool {
-    text.replace("{password}", "").contains('{')
+    text.replace("{password}", "").replace(&format!("{{{PLACEHOLDER_PREFIX}"), "").contains('{')
 }
 
 /// Returns whether a path is absolute and leads straight to something below the root.
@@ -145,6 +147,12 @@ impl Subject {
 
         let texts = role.mounts.values().map(|path| ("mounts", path)).chain(role.user.iter().map(|it| ("user", it)));
         for (key, text) in texts.filter(|(_, text)| text.is_empty() || has_placeholder(text)) {
+            if let Some(file) = text.strip_prefix(IN_FILES).filter(|_| key == "mounts") {
+                if !role.files.contains_key(file) && !self.files.contains_key(file) {
+                    add(format!("mounts {text:?}, which is not in `files`"), "add it to `files`, or correct the name");
+                }
+                continue;
+            }
             add(
                 format!("has the invalid value {text:?} in `{key}`"),
                 "give a value whose only placeholders are parameters",

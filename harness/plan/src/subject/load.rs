@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use hearsay_faults::reading::{KeySpec, Mistakes, Node, Omitted, Reader, Shape, Value, cut_lines, join};
 
-use super::password::without_source_lines;
+use super::secrets::without_source_lines;
 use super::{SUBJECT_KEYS, Subject};
 use crate::inputs;
 
@@ -68,6 +68,10 @@ pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
     let folder = file.parent().map(Path::to_owned).unwrap_or_default();
     let folder = if subject.folder.as_os_str().is_empty() { folder } else { folder.join(&subject.folder) };
     let mut subject = Subject { folder, ..subject };
+    subject
+        .resolve_references(&file)
+        .map_err(|error| SubjectError::Malformed { file: path.display().to_string(), message: error.to_string() })?;
+    subject.mark_secrets_in_use();
     subject.conceal_password();
     subject.refer_to_password_in(&file);
     Ok(subject)

@@ -18,12 +18,12 @@ mod lifecycle;
 mod load;
 mod maelstrom;
 mod ordered;
-mod password;
 mod place;
 mod placeholders;
 mod programs;
 mod ready;
 mod roles;
+mod secrets;
 mod setup;
 pub(crate) mod standard;
 #[cfg(test)]
@@ -40,7 +40,7 @@ use serde::{Deserialize, Serialize};
 pub use behavior::{Deletes, SessionScope, WriteOrder};
 pub use client::{Client, ConfiguredClient, TransactionShapes};
 pub use custom_fault::{CustomFault, Purpose, RunOn};
-pub use image::IN_IMAGE;
+pub use image::{IN_FILES, IN_IMAGE};
 pub use keys::SUBJECT_KEYS;
 pub use leader::LeaderQuery;
 pub(crate) use levels::Direction;
@@ -49,10 +49,11 @@ pub use lifecycle::{RestartPolicy, StartCondition};
 pub use load::{SubjectError, load};
 pub use maelstrom::{LatencyDistribution, MaelstromNetwork, Topology};
 pub use ordered::OrderedMap;
-pub use password::{Password, PasswordError};
 pub use place::{PLACEHOLDERS, Place};
 pub use ready::Ready;
 pub use roles::Role;
+pub use secrets::{EnvFile, Secret, SecretError, SecretSource, TemplatePart, VariableError, Variables, secret_id};
+pub(crate) use secrets::{conceal_parameter, is_secret_parameter, scalar_text, without_secret_lines};
 pub use setup::SetupTimeout;
 pub(crate) use standard::{is_subject, standard_campaign, standard_workloads};
 pub use upgrade::Upgrade;
@@ -73,6 +74,18 @@ pub struct Subject {
     /// The value of each parameter. `{name}` stands for the value in commands, files and settings.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parameters: BTreeMap<String, String>,
+    /// The parameters and variables that are secret although their names are not conventional.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub secrets: Vec<String>,
+    /// The parameters and variables that are not secret.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_secret: Vec<String>,
+    /// The origin of the value for each placeholder `{secret.NAME}`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub secret_sources: BTreeMap<String, SecretSource>,
+    /// The env file that supplies the variables which the environment lacks, to secrets and to `env_files`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dotenv: Option<PathBuf>,
     /// The groups of nodes that have their own settings. Nodes are numbered in this order.
     #[serde(default, skip_serializing_if = "OrderedMap::is_empty")]
     pub roles: OrderedMap<Role>,
@@ -126,6 +139,9 @@ pub struct Subject {
     /// The environment variables of the nodes' processes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
+    /// The files with further variables. Loading moves them to `environment`, as secrets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub env_files: Vec<EnvFile>,
     /// The template for each node's entry in the comma-separated list `{members}`.
     #[serde(default = "address")]
     pub member: String,

@@ -1,12 +1,13 @@
 //! Fills in the placeholders that are the same for every node, and validates all placeholders.
 //!
-//! A stored subject keeps its placeholders. Before a run, parameters and the password are filled in
+//! A stored subject keeps its placeholders. Before a run, parameters and secrets are filled in
 //! first, then the lists of members. [`Place::fill`] expands the rest for each node.
 
 use hearsay_faults::reading::join;
 
 use super::place::node_named;
-use super::{PLACEHOLDERS, PasswordError, Place, Subject};
+use super::secrets::LITERAL_BRACE;
+use super::{PLACEHOLDERS, Place, SecretError, Subject};
 
 /// The placeholders whose names a parameter cannot have. This list never grows, because existing
 /// subjects may use any other name. A parameter hides a newer placeholder, as it is filled in first.
@@ -28,13 +29,13 @@ const RESERVED_NAMES: [&str; 14] = [
 ];
 
 impl Subject {
-    /// Returns a copy in which the parameters and the password are filled in, for starting
+    /// Returns a copy in which the parameters and the secrets are filled in, for starting
     /// processes. The copy must not be stored or printed.
     ///
     /// # Errors
-    /// Returns an error if the password cannot be found or cannot be used.
-    pub fn filled_in(&self) -> Result<Subject, PasswordError> {
-        self.with_parameters_filled_in().with_password_filled_in()
+    /// Returns an error if a secret cannot be found or cannot be used.
+    pub fn filled_in(&self) -> Result<Subject, SecretError> {
+        self.with_parameters_filled_in().with_secrets_filled_in()
     }
 
     pub(super) fn with_parameters_filled_in(&self) -> Subject {
@@ -91,6 +92,7 @@ impl Subject {
             "scripts" | "addresses" if key == "files" => None,
             // `Place::fill` turns this back into the original text.
             "brace" if key == "files" => Some("{brace}brace}".to_owned()),
+            LITERAL_BRACE => Some("{brace}".to_owned()),
             "members" => None,
             // The address of an initial member stays available after that member has left.
             _ if super::place::node_named(name).is_some() => Some(place.fill(&format!("{{{name}}}"))),

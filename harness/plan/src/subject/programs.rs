@@ -6,21 +6,21 @@
 use hearsay_core::NodeId;
 use hearsay_workloads::{CommandSpec, JUNIT_PARAMETER, WorkloadSpec};
 
-use super::{Command, IN_IMAGE, PasswordError, Place, Subject};
+use super::{Command, IN_IMAGE, Place, SecretError, Subject};
 
 impl Subject {
     /// Fills in a program of a run with this seed and planned length. The result must not be stored
-    /// or printed, because it can contain the password.
+    /// or printed, because it can contain secrets.
     ///
     /// # Errors
-    /// Returns an error if the password cannot be found.
+    /// Returns an error if a secret cannot be found.
     pub fn fill_in_program(
         &self,
         program: &[String],
         seed_and_seconds: (u64, u64),
         place: &Place<'_>,
         scripts: &str,
-    ) -> Result<Command, PasswordError> {
+    ) -> Result<Command, SecretError> {
         let (seed, seconds) = seed_and_seconds;
         let mut subject = self.with_program(program, seed, seconds).filled_in()?;
         subject.fill_in_cluster(place, scripts);

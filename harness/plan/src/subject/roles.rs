@@ -49,6 +49,9 @@ pub struct Role {
     /// Adds to [`Subject::environment`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub environment: BTreeMap<String, String>,
+    /// Adds to [`Subject::env_files`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub env_files: Vec<super::EnvFile>,
     /// Replaces [`Subject::listening`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub listening: Option<Ready>,

@@ -1,6 +1,6 @@
 //! Lists every text of a subject that can contain placeholders, and replaces placeholders in them.
 //!
-//! Parameters, passwords and validation all use these lists. A new key of the subject file must be
+//! Parameters, secrets and validation all use these lists. A new key of the subject file must be
 //! added here.
 
 use std::collections::BTreeMap;
@@ -141,6 +141,17 @@ impl Subject {
         texts
     }
 
+    /// Returns the variables of the top level, of the roles and of their upgrades.
+    pub(super) fn environments(&mut self) -> Vec<&mut BTreeMap<String, String>> {
+        let mut all = vec![&mut self.environment];
+        all.extend(self.upgrade.iter_mut().map(|upgrade| &mut upgrade.environment));
+        for (_, role) in self.roles.iter_mut() {
+            all.push(&mut role.environment);
+            all.extend(role.upgrade.iter_mut().map(|upgrade| &mut upgrade.environment));
+        }
+        all
+    }
+
     /// Replaces each `{name}` for which `value` returns a text. `value` receives the key of the
     /// text and the name. Replacements are not searched again.
     pub(super) fn replace_placeholders(&mut self, mut value: impl FnMut(&str, &str) -> Option<String>) {
@@ -161,24 +172,34 @@ impl Subject {
     }
 }
 
-/// Replaces the placeholders in one text. `${name}` is left unchanged, because it is a shell
-/// variable.
+/// Replaces the placeholders in one text.
 fn replace_in(text: &str, mut value: impl FnMut(&str) -> Option<String>) -> String {
-    let is_in_name = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "_-.".contains(letter);
     let mut result = String::new();
+    for (part, is_placeholder) in split_at_placeholders(text) {
+        let replacement = if is_placeholder { value(&part[1..part.len() - 1]) } else { None };
+        result += replacement.as_deref().unwrap_or(part);
+    }
+    result
+}
+
+/// Splits a text into parts, each with whether it has the form of a placeholder. `${name}` does not, because it is a
+/// shell variable.
+pub(super) fn split_at_placeholders(text: &str) -> Vec<(&str, bool)> {
+    let is_in_name = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "_-.".contains(letter);
+    let mut parts = Vec::new();
     let mut copied = 0;
     for (open, _) in text.match_indices('{').filter(|(open, _)| !text[..*open].ends_with('$')) {
         let rest = &text[open + 1..];
-        let name = &rest[..rest.find(|letter| !is_in_name(letter)).unwrap_or(rest.len())];
-        if !name.is_empty()
-            && rest[name.len()..].starts_with('}')
-            && let Some(value) = value(name)
-        {
-            result.extend([&text[copied..open], &value]);
-            copied = open + name.len() + 2;
+        let length = rest.find(|letter| !is_in_name(letter)).unwrap_or(rest.len());
+        if length > 0 && rest[length..].starts_with('}') {
+            let end = open + length + 2;
+            parts.extend([(&text[copied..open], false), (&text[open..end], true)]);
+            copied = end;
         }
     }
-    result + &text[copied..]
+    parts.push((&text[copied..], false));
+    parts.retain(|(part, _)| !part.is_empty());
+    parts
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use hearsay_plan::Subject;
-use hearsay_plan::subject::{Role, StopSignal};
+use hearsay_plan::subject::{IN_FILES, Role, StopSignal};
 use serde::Deserialize;
 
 use super::{Image, NOBODY, User};
@@ -49,7 +49,8 @@ impl Image {
         if let Some(directory) = &role.working_dir {
             self.process.cwd = directory.into();
         }
-        for (target, source) in &role.mounts {
+        // The entries of `files` exist only during a run, which shares them with the node.
+        for (target, source) in role.mounts.iter().filter(|(_, source)| !source.starts_with(IN_FILES)) {
             self.mounts.insert(target.into(), mount_source(&subject.folder.join(source))?);
         }
         self.shared = role.shared_volumes.keys().chain(&role.shared_mounts).map(PathBuf::from).collect();

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Instant;
 
 use hearsay_engine::store::log_times::ProcessEvent;
-use hearsay_plan::subject::Password;
+use hearsay_plan::subject::Secret;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
 use super::gate::{Gate, PendingWrite};
@@ -54,7 +54,7 @@ impl Log {
         let (reader, writer) = io::pipe()?;
         fcntl(&reader, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
 
-        let redactor = Redactor::new(&Password::all_in_use());
+        let redactor = Redactor::new(&Secret::all_in_use());
         let times = Times::open(path);
         let state = State { followers: BTreeMap::new(), redactor, file, times, is_within_line: false, events: None };
         Ok(Log { reader, writer, state: Mutex::new(state), gate: OnceLock::new(), on_write: OnceLock::new() })

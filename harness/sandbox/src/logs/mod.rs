@@ -10,8 +10,8 @@
 //!
 //! Invariants:
 //! - **A process never sees an error of the store.** Its pipe stays open until the run has ended.
-//! - **A password never reaches the file.** This covers the passwords that are
-//!   [in use](hearsay_plan::subject::Password::all_in_use) when the log is opened.
+//! - **A secret never reaches the file.** This covers the secrets that are
+//!   [in use](hearsay_plan::subject::Secret::all_in_use) when the log is opened.
 //! - Every function sees all output that was written before its call.
 
 mod gate;

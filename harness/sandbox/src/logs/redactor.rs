@@ -1,18 +1,30 @@
-//! Removes passwords from a stream of bytes, however the stream is divided into writes.
+//! Removes secrets from a stream of bytes, however the stream is divided into writes.
 
-use hearsay_plan::subject::Password;
+use hearsay_plan::subject::Secret;
 use memchr::memmem;
 
 /// The state of one stream.
+#[derive(Clone)]
 pub(crate) struct Redactor {
     spellings: Vec<String>,
-    /// The end of the stream, if it may be the beginning of a password.
+    /// The end of the stream, if it may be the beginning of a secret.
     held: Vec<u8>,
+    keeps_offsets: bool,
 }
 
 impl Redactor {
-    pub(crate) fn new(passwords: &[Password]) -> Redactor {
-        Redactor { spellings: passwords.iter().flat_map(Password::spellings).collect(), held: Vec::new() }
+    pub(crate) fn new(secrets: &[Secret]) -> Redactor {
+        let spellings = secrets.iter().flat_map(Secret::spellings).collect();
+        Redactor { spellings, held: Vec::new(), keeps_offsets: false }
+    }
+
+    /// Returns a redactor that replaces each byte of a secret with `*`.
+    pub(crate) fn masking(secrets: &[Secret]) -> Redactor {
+        Redactor { keeps_offsets: true, ..Redactor::new(secrets) }
+    }
+
+    pub(crate) fn keeps_offsets(&self) -> bool {
+        self.keeps_offsets
     }
 
     /// Takes the next bytes, and returns the output that later bytes cannot change.
@@ -33,7 +45,7 @@ impl Redactor {
         self.redact(self.held.len()).0
     }
 
-    /// Redacts the held bytes up to `end`, or to the end of a password that begins before it.
+    /// Redacts the held bytes up to `end`, or to the end of a secret that begins before it.
     /// Returns the output and the number of bytes that it covers.
     fn redact(&self, end: usize) -> (Vec<u8>, usize) {
         let mut matches = Vec::new();
@@ -48,9 +60,14 @@ impl Redactor {
         for (from, to) in matches {
             if from >= consumed {
                 output.extend_from_slice(&self.held[consumed..from]);
-                output.extend_from_slice(Password::REDACTED.as_bytes());
+                if !self.keeps_offsets {
+                    output.extend_from_slice(Secret::REDACTED.as_bytes());
+                }
             }
             consumed = consumed.max(to);
+            if self.keeps_offsets {
+                output.resize(consumed, b'*');
+            }
         }
         output.extend_from_slice(&self.held[consumed.min(end)..end]);
         (output, consumed.max(end))

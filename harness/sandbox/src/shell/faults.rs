@@ -7,7 +7,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::ClusterProbe;
 use hearsay_engine::timeline::targets_in_zones;
 use hearsay_faults::{Evidence, Fault, Primitives, Requirements, Step};
-use hearsay_plan::subject::Password;
+use hearsay_plan::subject::Secret;
 use hearsay_plan::{ManualFault, Plan, PlannedFault, Subject};
 use tokio::time::timeout;
 
@@ -282,7 +282,7 @@ fn fault_state(plan: &Plan, planned: &PlannedFault, state: &str, evidence: Optio
         targets: targets_in_zones(&planned.fault, &plan.zones),
         state: state.to_owned(),
         took_effect: evidence.and_then(|evidence| evidence.bit),
-        evidence: sentences.map(|sentence| Password::redact_all(sentence)).collect(),
+        evidence: sentences.map(|sentence| Secret::redact_all(sentence)).collect(),
     }
 }
 

@@ -11,7 +11,7 @@ use anyhow::{Context, anyhow, bail};
 use hearsay_engine::ClusterProbe;
 use hearsay_engine::store::{RunDirectory, write_json};
 use hearsay_plan::Plan;
-use hearsay_plan::subject::Password;
+use hearsay_plan::subject::Secret;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::mpsc::Receiver;
@@ -111,7 +111,7 @@ async fn respond(mut stream: UnixStream, faults: &mut Faults<'_>) -> io::Result<
 
     let mut reply = Reply::default();
     let result = faults.execute(serde_json::from_str(&line)?, &mut reply, stream.read_u8()).await;
-    reply.failure = result.err().map(|failure| Failure { error: Password::redact_all(&failure.error), ..failure });
+    reply.failure = result.err().map(|failure| Failure { error: Secret::redact_all(&failure.error), ..failure });
     timeout(TRANSFER_TIMEOUT, stream.write_all(&serde_json::to_vec(&reply)?)).await?
 }
 

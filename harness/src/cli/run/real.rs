@@ -112,15 +112,15 @@ fn run_inside(args: &RunArgs, plan: &Plan, sandbox: &Sandbox) -> ExitCode {
             None => execute(plan, &directory, args.firewall, args.disks, sandbox, &progress).await,
         }
     });
+    if let Some(version) = plan.subject.as_ref().and_then(hearsay_subjects::version) {
+        outcome.notes.push(format!("subject version: {version}"));
+    }
     // The calibration may have replaced the stored plan.
     let stored = match plan.calibration.map(|_| Plan::load(&directory.plan())).transpose() {
         Ok(stored) => stored.filter(|stored| stored.speed.is_some()),
         Err(error) => return failed(&error),
     };
     let plan = stored.as_ref().unwrap_or(plan);
-    if let Some(version) = plan.subject.as_ref().and_then(hearsay_subjects::version) {
-        outcome.notes.push(format!("subject version: {version}"));
-    }
 
     progress.phase("checking", None);
     let model = model_program::check_run(&plan.workload, &directory, &CheckOptions::default());

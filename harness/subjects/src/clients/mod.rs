@@ -108,16 +108,13 @@ pub(crate) fn of(places: &Arc<Places>, endpoints: Endpoints, log: PathBuf) -> Re
         .clients()),
         Client::BuiltIn(name) => {
             let open = built_in(name)?;
-            Ok(Box::new(move || open(endpoints.clone())))
+            Ok(Box::new(move || Box::new(RedactedSession { session: open(endpoints.clone()) })))
         }
         Client::Configured(options) => {
             let open = built_in(&options.name)?;
             let password = subject.password().map_err(|error| error.to_string())?;
-            let endpoints = endpoints.with_options(options, password.clone());
-            Ok(Box::new(move || match password.clone() {
-                Some(password) => Box::new(RedactedSession { session: open(endpoints.clone()), password }),
-                None => open(endpoints.clone()),
-            }))
+            let endpoints = endpoints.with_options(options, password);
+            Ok(Box::new(move || Box::new(RedactedSession { session: open(endpoints.clone()) })))
         }
     }
 }

@@ -9,6 +9,7 @@ use std::io;
 use std::process::Child;
 
 use hearsay_engine::ReplyError;
+use hearsay_plan::subject::Secret;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{ChildStdin, ChildStdout};
@@ -16,6 +17,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::Answer;
 use crate::group::Group;
+use crate::redaction::redacted_answer;
 use crate::replies::corrupt;
 
 /// The maximum length of a response, in bytes.
@@ -129,7 +131,8 @@ async fn exchange(
 /// Parses a response and passes it to its client, if that is still waiting.
 fn deliver(line: &[u8], waiting: &mut Waiting, latest: u64, shared: bool) -> Result<(), String> {
     let protocol_error = |help: &str| {
-        let excerpt: String = String::from_utf8_lossy(line).trim().chars().take(100).collect();
+        // Redaction comes first, because cutting the line could split a secret.
+        let excerpt: String = Secret::redact_all(&String::from_utf8_lossy(line)).trim().chars().take(100).collect();
         ReplyError::ClientEnded.encode(format!("the client program printed `{excerpt}`; {help}"))
     };
     let malformed = || {
@@ -160,7 +163,10 @@ fn deliver(line: &[u8], waiting: &mut Waiting, latest: u64, shared: bool) -> Res
     };
     let id = id.ok_or_else(|| protocol_error("each response must include the `id` of its request"))?;
     if let Some(client) = waiting.remove(&id) {
-        let _ = client.send(Response { answer, version: response.remove("version").unwrap_or_default() });
+        let _ = client.send(Response {
+            answer: redacted_answer(answer),
+            version: response.remove("version").unwrap_or_default(),
+        });
     }
     Ok(())
 }

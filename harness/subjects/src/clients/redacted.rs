@@ -1,33 +1,30 @@
-//! Removes the client's password from the errors of a session, before they enter the history.
+//! Removes secrets from the errors of a session, before they enter the history.
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
-use hearsay_plan::subject::Password;
 
 use super::Session;
 use crate::Answer;
+use crate::redaction::redacted_answer;
 use crate::request::Request;
 
-/// A session whose errors do not contain the password.
+/// A session whose errors contain no secret.
 pub(super) struct RedactedSession {
     pub(super) session: Box<dyn Session>,
-    pub(super) password: Password,
 }
 
 impl Session for RedactedSession {
     fn ask<'a>(&'a mut self, node: NodeId, request: &'a Request) -> BoxFuture<'a, Answer> {
-        let password = &self.password;
-        let redact = |answer| match answer {
-            Answer::Ok(value) => Answer::Ok(value),
-            Answer::Fail(reason) => Answer::Fail(password.redact(&reason)),
-            Answer::Unknown(reason) => Answer::Unknown(password.redact(&reason)),
-        };
-        self.session.ask(node, request).map(redact).boxed()
+        self.session.ask(node, request).map(redacted_answer).boxed()
     }
 
     fn leads(&mut self, node: NodeId) -> BoxFuture<'_, Option<u64>> {
         self.session.leads(node)
+    }
+
+    fn version(&self) -> Option<u64> {
+        self.session.version()
     }
 
     fn forget(&mut self, node: NodeId) {

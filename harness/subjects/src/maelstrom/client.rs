@@ -63,6 +63,7 @@ impl Session for MaelstromSession {
                 }
             }
         }
+        .map(crate::redaction::redacted_answer)
         .boxed()
     }
 

@@ -60,7 +60,7 @@ fn run(place: &TestDirectory, subject: &str, keys: &str) -> ProcessOutput {
     hearsay(place, &["run", "campaign.yaml", "--seed", "1", "--junit", "store/junit.xml"])
 }
 
-fn read_text(path: &Path) -> String {
+pub(super) fn read_text(path: &Path) -> String {
     let mut bytes = fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     if path.extension().is_some_and(|extension| extension == "gz") {
         let compressed = std::mem::take(&mut bytes);
@@ -413,7 +413,7 @@ fn a_failing_node_does_not_reveal_the_password_and_its_run_can_be_replayed() {
 }
 
 #[test]
-fn the_kept_data_has_no_password_in_its_text_files() {
+fn the_kept_data_has_no_password() {
     let place = TestDirectory::new();
     let outside = place.path().join("outside");
     place.file("outside", PASSWORD);
@@ -429,7 +429,7 @@ fn the_kept_data_has_no_password_in_its_text_files() {
 
     let data = place.latest().join("data/n1");
     assert_eq!(read_text(&data.join("etc/text")), "auth [redacted]");
-    assert_eq!(read_text(&data.join("binary")), format!("{PASSWORD}\0"));
+    assert_eq!(read_text(&data.join("binary")), "*".repeat(PASSWORD.len()) + "\0");
     assert_eq!(read_text(&outside), PASSWORD);
 }
 

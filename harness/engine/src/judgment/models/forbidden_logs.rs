@@ -11,8 +11,8 @@ use std::time::Duration;
 use hearsay_checkers::{Judgement, Properties, Reason, Verdict};
 use hearsay_core::NodeId;
 use hearsay_plan::InvalidLogPattern;
-use hearsay_plan::subject::Password;
-use hearsay_plan::subject::PasswordError;
+use hearsay_plan::subject::Secret;
+use hearsay_plan::subject::SecretError;
 use hearsay_plan::{FORBIDDEN_LOGS, LogMatcher, Plan};
 use hearsay_support::counted;
 
@@ -41,9 +41,9 @@ pub(super) const PROPERTIES: Properties =
 /// The reason why the logs of a plan cannot be checked.
 #[derive(Debug, thiserror::Error)]
 pub enum LogCheckError {
-    /// The subject's password, which the findings must hide, is not available.
+    /// A secret of the subject, which the findings must hide, is not available.
     #[error(transparent)]
-    Password(#[from] PasswordError),
+    Secret(#[from] SecretError),
     /// A pattern is invalid.
     #[error(transparent)]
     Pattern(#[from] InvalidLogPattern),
@@ -69,7 +69,6 @@ struct Log {
 
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
-    password: Option<Password>,
     patterns: BTreeSet<String>,
     lines_checked: u64,
     lines_allowed: u64,
@@ -92,12 +91,11 @@ impl LogChecker {
     /// Creates a checker for a plan. The nodes' output starts at line `first_line` of their logs.
     ///
     /// # Errors
-    /// Returns an error if a pattern is invalid or the subject's password cannot be found.
+    /// Returns an error if a pattern is invalid or a secret of the subject cannot be found.
     pub fn from_plan(plan: &Plan, first_line: u64) -> Result<LogChecker, LogCheckError> {
-        let password = plan.subject.as_ref().map(|subject| subject.password()).transpose();
-        let password = password?.flatten();
+        plan.subject.as_ref().map(|subject| subject.filled_in()).transpose()?;
         let mut logs = BTreeMap::new();
-        let mut findings = Findings { password, ..Findings::default() };
+        let mut findings = Findings::default();
         // Nodes with the same patterns have consecutive numbers, and share a compiled matcher.
         let mut previous = None;
         for node in all_nodes(plan).into_iter().chain(plan.subject.iter().flat_map(|subject| subject.job_nodes())) {
@@ -196,7 +194,7 @@ impl Findings {
                 Some(_) if forms().any(|line| log.matcher.allows(line)) => self.lines_allowed += 1,
                 Some((line, (pattern, offset))) => {
                     self.match_times.insert(time.as_secs(), time);
-                    let first = || ForbiddenLine { time, number, text: excerpt(line, offset, self.password.as_ref()) };
+                    let first = || ForbiddenLine { time, number, text: excerpt(line, offset, Secret::redact_all) };
                     self.matches.entry((node, pattern.to_owned())).or_insert_with(|| (first(), 0)).1 += 1;
                 }
             }
@@ -207,7 +205,7 @@ impl Findings {
 
     fn verdict(&self, logs: u64, describe_time: impl Fn(Duration) -> String) -> Verdict {
         let mut verdict = Verdict::new(FORBIDDEN_LOGS);
-        let redact = |text: &str| self.password.as_ref().map_or_else(|| text.to_owned(), |secret| secret.redact(text));
+        let redact = Secret::redact_all;
 
         let mut matches: Vec<_> = self.matches.iter().collect();
         matches.sort_by_key(|((node, _), (first, _))| (first.time, *node, first.number));
@@ -297,10 +295,9 @@ fn kind_of(pattern: &str) -> String {
     words.join("-").to_ascii_lowercase()
 }
 
-/// Returns the part of a line around `offset`, without the password and without control characters.
-fn excerpt(line: &str, offset: usize, password: Option<&Password>) -> String {
-    // Redaction comes first, because cutting the line could split the password.
-    let redact = |text: &str| password.map_or_else(|| text.to_owned(), |password| password.redact(text));
+/// Returns the part of a line around `offset`, without secrets and without control characters.
+fn excerpt(line: &str, offset: usize, redact: impl Fn(&str) -> String) -> String {
+    // Redaction comes first, because cutting the line could split a secret.
     let offset = redact(&line[..offset]).len();
     let line = redact(line);
     let from = line.floor_char_boundary(offset.saturating_sub(SHOWN_BYTES.0));
@@ -387,9 +384,9 @@ mod tests {
 
     #[test]
     fn an_excerpt_shows_the_match_and_no_part_of_the_password() {
-        let password: Password = serde_json::from_str("\"QQQQQQQ\"").unwrap();
+        let password: Secret = serde_json::from_str("\"QQQQQQQ\"").unwrap();
         let line = format!("{0}FATAL{0}", "éQQQQQQQ".repeat(500));
-        let text = excerpt(&line, line.find("FATAL").unwrap(), Some(&password));
+        let text = excerpt(&line, line.find("FATAL").unwrap(), |text| password.redact(text));
         assert!(text.contains("FATAL") && !text.contains('Q') && text.len() < 620, "{text}");
     }
 }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-use hearsay_plan::subject::Password;
+use hearsay_plan::subject::Secret;
 use regex::{Captures, Regex};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -152,5 +152,5 @@ fn standard_json(line: &str) -> Cow<'_, str> {
 }
 
 fn storable(text: &str) -> String {
-    Password::redact_all(text).chars().take(TEXT_CHARS_MAX).collect()
+    Secret::redact_all(text).chars().take(TEXT_CHARS_MAX).collect()
 }

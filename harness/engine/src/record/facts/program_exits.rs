@@ -1,6 +1,6 @@
 //! Classifies the end of a driver or a check of the `command` workload.
 
-use hearsay_plan::subject::Password;
+use hearsay_plan::subject::Secret;
 use serde::{Deserialize, Serialize};
 
 use super::runtimes::{fatal_error, thread_exceptions};
@@ -91,9 +91,9 @@ impl FailedTest {
     }
 }
 
-/// Returns a text as one short line without passwords.
+/// Returns a text as one short line without secrets.
 fn storable(text: &str) -> String {
-    let line = Password::redact_all(text).replace('\t', "    ").replace(char::is_control, " ");
+    let line = Secret::redact_all(text).replace('\t', "    ").replace(char::is_control, " ");
     line.chars().take(QUOTED_LINE_CHARS_MAX).collect()
 }
 

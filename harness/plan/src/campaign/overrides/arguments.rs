@@ -6,7 +6,7 @@ use std::str::FromStr;
 use hearsay_faults::reading::{Node, Value};
 
 use super::OverrideError;
-use crate::subject::Password;
+use crate::subject::{Secret, conceal_parameter, is_secret_parameter};
 
 /// The maximum number of combinations in a matrix.
 pub const COMBINATIONS_MAX: usize = 256;
@@ -19,6 +19,8 @@ pub struct Override {
     key: String,
     text: String,
     pub(crate) value: Node,
+    /// The position among the values of an axis, starting at 1. It tells secret values apart.
+    position: Option<usize>,
 }
 
 impl Override {
@@ -35,7 +37,7 @@ impl Override {
         if value.value == Value::Null && !matches!(text, "null" | "~") {
             return Err(OverrideError::Invalid(format!("`{text}` is an empty value in YAML\n{quoting}")));
         }
-        Ok(Override { flag, key: key.to_owned(), text: text.to_owned(), value })
+        Ok(Override { flag, key: key.to_owned(), text: text.to_owned(), value, position: None })
     }
 
     /// Returns the key as it was written.
@@ -53,8 +55,8 @@ impl Override {
         format!("{} {}", self.flag, self.concealed())
     }
 
-    /// Returns an equivalent override that can be printed, because it has `{password}` in place of
-    /// a password. The campaign must have been loaded, since its subject defines the password.
+    /// Returns an equivalent override that can be printed, because it has placeholders in place of
+    /// secrets. The campaign must have been loaded, since its subject defines the secrets.
     pub fn concealed(&self) -> Override {
         // These names are no secret, even if they contain a password such as `postgres`.
         if matches!(self.key(), "campaign" | "subject") {
@@ -62,32 +64,61 @@ impl Override {
         }
 
         let mut value = self.value.clone();
-        for password in Password::all_in_use() {
-            conceal(&mut value.value, &password, matches!(self.key(), "forbidden_logs" | "allowed_logs"));
+        let name = self.key.strip_prefix("parameters.").unwrap_or(&self.key);
+        self.conceal_parameters(name, &mut value.value, Some(&self.text));
+        for (secret, placeholder) in Secret::all_with_placeholders() {
+            conceal(&mut value.value, &secret, &placeholder, matches!(self.key(), "forbidden_logs" | "allowed_logs"));
         }
         let text = if value == self.value { self.text.clone() } else { flow_text(&value.value) };
         Override { text, value, ..self.clone() }
     }
+
+    /// Conceals the value of the key `name` if it is a secret parameter, and those of such parameters inside it.
+    fn conceal_parameters(&self, name: &str, value: &mut Value, spelling: Option<&str>) {
+        let text = match value {
+            Value::Map(entries) => {
+                for (key, item) in entries {
+                    self.conceal_parameters(&key.name, &mut item.value, None);
+                }
+                return;
+            }
+            Value::List(items) => {
+                for item in items {
+                    self.conceal_parameters(name, &mut item.value, None);
+                }
+                return;
+            }
+            Value::Null | Value::Bool(_) => return,
+            Value::Text(text) => text.clone(),
+            Value::Integer(_) | Value::Float(_) => spelling.map_or_else(|| flow_text(value), str::to_owned),
+        };
+
+        let id = self.position.map_or_else(|| name.to_owned(), |position| format!("{name}_{position}"));
+        let concealed = conceal_parameter(&id, &text);
+        if is_secret_parameter(name) && concealed != text {
+            *value = Value::Text(concealed);
+        }
+    }
 }
 
-fn conceal(value: &mut Value, password: &Password, is_pattern: bool) {
+fn conceal(value: &mut Value, secret: &Secret, placeholder: &str, is_pattern: bool) {
     match value {
-        Value::Text(text) if is_pattern => password.conceal_in_patterns([text]),
-        Value::Text(text) => *text = password.conceal(text),
+        Value::Text(text) if is_pattern => secret.conceal_in_patterns([text], placeholder),
+        Value::Text(text) => *text = secret.conceal(text, placeholder),
         Value::List(items) => {
             for item in items.iter_mut() {
-                conceal(&mut item.value, password, is_pattern);
+                conceal(&mut item.value, secret, placeholder, is_pattern);
             }
         }
         Value::Map(entries) => {
             for (_, item) in entries.iter_mut() {
-                conceal(&mut item.value, password, is_pattern);
+                conceal(&mut item.value, secret, placeholder, is_pattern);
             }
         }
         Value::Integer(_) | Value::Float(_) => {
-            if Node::parse(password.expose()).is_ok_and(|number| number.value == *value) {
-                *value = Value::Text(password.expose().to_owned());
-                conceal(value, password, is_pattern);
+            if Node::parse(secret.expose()).is_ok_and(|number| number.value == *value) {
+                *value = Value::Text(secret.expose().to_owned());
+                conceal(value, secret, placeholder, is_pattern);
             }
         }
         Value::Null | Value::Bool(_) => {}
@@ -151,13 +182,13 @@ impl FromStr for Axis {
         let mut values: Vec<Override> = Vec::new();
         for text in texts {
             let value = Override::new("--matrix", key, text)?;
-            if values.contains(&value) {
+            if values.iter().any(|other| other.text == value.text) {
                 return Err(OverrideError::Invalid(format!(
                     "the value `{}` is listed twice\nhelp: list each value once",
                     value.text
                 )));
             }
-            values.push(value);
+            values.push(Override { position: Some(values.len() + 1), ..value });
         }
         Ok(Axis { values })
     }

@@ -1,12 +1,12 @@
 //! Parses the keys with which a campaign configures its subject: `parameters`, `cluster.roles` and
 //! the named levels of the workload.
 
-use hearsay_faults::reading::{Mistake, Node, Place, Reader, Value, join};
+use hearsay_faults::reading::{Mistake, Node, Reader, Value, join};
 use hearsay_workloads::{Level, WorkloadSpec};
 
 use crate::bounds::PROCESSES_MAX;
 use crate::diagnostic::Diagnostic;
-use crate::subject::{Direction, Subject};
+use crate::subject::{Direction, Subject, scalar_text};
 
 /// Sets the subject's parameters. `text` is the campaign file.
 pub(super) fn read_parameters(node: &Node, text: &str, subject: Option<&mut Subject>, reader: &mut Reader) {
@@ -28,33 +28,18 @@ pub(super) fn read_parameters(node: &Node, text: &str, subject: Option<&mut Subj
             continue;
         }
 
-        let spelled = match &value.value {
-            Value::Text(text) => text.clone(),
-            Value::Bool(flag) => spelling(value, text).unwrap_or_else(|| flag.to_string()),
-            Value::Integer(number) => spelling(value, text).unwrap_or_else(|| number.to_string()),
-            Value::Float(number) => spelling(value, text).unwrap_or_else(|| number.to_string()),
-            Value::Null | Value::List(_) | Value::Map(_) => {
-                reader.wrong_type(value, &key.name, "a string, a number or a boolean");
-                continue;
-            }
+        let Some(spelled) = scalar_text(value, text) else {
+            reader.wrong_type(value, &key.name, "a string, a number or a boolean");
+            continue;
         };
         subject.parameters.insert(key.name.clone(), spelled);
     }
 
+    subject.mark_secrets_in_use();
     subject.conceal_password();
     for problem in subject.problems() {
         reader.note(Diagnostic::from_message(&problem).at(node.place));
     }
-}
-
-/// Returns a number or a boolean as the file spells it, so that a version such as `1.10` does not
-/// become `1.1`.
-fn spelling(node: &Node, text: &str) -> Option<String> {
-    let Place { line, column } = node.place;
-    let index = |position: u64| usize::try_from(position.checked_sub(1)?).ok();
-    let rest = text.lines().nth(index(line)?)?.chars().skip(index(column)?);
-    let word: String = rest.take_while(|letter| letter.is_ascii_alphanumeric() || "+-._".contains(*letter)).collect();
-    (Node::parse(&word).ok()?.value == node.value).then_some(word)
 }
 
 /// Sets the number of nodes of some roles.

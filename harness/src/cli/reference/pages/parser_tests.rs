@@ -541,6 +541,7 @@ fn the_subject_table_matches_the_parser() {
         std::fs::write(directory.path().join("test.yaml"), text).unwrap();
         debug(subject::load("test.yaml", directory.path()))
     };
+    std::fs::write(directory.path().join("test.env"), "C=1").unwrap();
 
     let base = json!({
         "subject": "test",
@@ -558,6 +559,7 @@ fn the_subject_table_matches_the_parser() {
 
     let documents = [
         with_setup,
+        changed(&base, json!({"secrets": ["A"], "not_secret": ["B"], "env_files": ["test.env"]})),
         changed(&base, json!({"image": "db", "forbidden_logs": ["panic"]})),
         changed(&base, json!({"upgrade": {"start": ["new"], "image": "db", "rejoin": {"start": ["new"]}}})),
         with_levels,
