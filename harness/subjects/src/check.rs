@@ -73,7 +73,7 @@ pub async fn check_workloads(
     within: Duration,
 ) -> Result<Duration, Trouble> {
     let result = start_and_probe(plan, others, directory, sandbox, within).await;
-    let result = result.map_err(|trouble| crate::redaction::redacted_check_error(plan, trouble));
+    let result = result.map_err(crate::redaction::redacted_check_error);
     result.map_err(|trouble| Trouble { message: NodeRoles::of(plan).label(&trouble.message), ..trouble })
 }
 

@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
 
 use hearsay_plan::Subject;
+use hearsay_plan::subject::Secret;
 
 use crate::node_command::{command, search_path};
 
@@ -26,7 +27,7 @@ pub fn missing(subject: &Subject) -> Option<String> {
         .or_else(|| subject.requires.iter().find_map(|requirement| unmet(&subject, requirement)))?;
     let install = if subject.install.is_empty() { "install it" } else { &subject.install };
     let message = format!("{} {problem}\nhelp: {install}", subject.name);
-    Some(subject.password().ok().flatten().map_or_else(|| message.clone(), |password| password.redact(&message)))
+    Some(Secret::redact_all(&message))
 }
 
 /// Returns the first program that a node needs and that is not installed.
@@ -46,7 +47,7 @@ fn unmet(subject: &Subject, requirement: &[String]) -> Option<String> {
     let reason = match command(subject, requirement).stdin(Stdio::null()).output() {
         Ok(output) if output.status.success() => return None,
         Ok(output) => {
-            let errors = hearsay_plan::subject::Password::redact_all(&String::from_utf8_lossy(&output.stderr));
+            let errors = Secret::redact_all(&String::from_utf8_lossy(&output.stderr));
             let last_line = errors.lines().map(str::trim).rfind(|line| !line.is_empty());
             let printable = |line: &str| line.chars().filter(|letter| !letter.is_control()).take(200).collect();
             last_line.map_or_else(|| output.status.to_string(), printable)
@@ -77,7 +78,7 @@ pub fn version(subject: &Subject) -> Option<String> {
     let output = command(subject, &subject.version).stdin(Stdio::null()).output().ok()?;
     let printed = [output.stdout, output.stderr].concat();
     let text = String::from_utf8_lossy(&printed);
-    let text = subject.password().ok()?.map_or_else(|| text.to_string(), |password| password.redact(&text));
+    let text = Secret::redact_all(&text);
     let line = text.lines().map(str::trim).find(|line| !line.is_empty())?;
     Some(line.chars().take(200).collect())
 }

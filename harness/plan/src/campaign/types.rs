@@ -70,14 +70,6 @@ impl Campaign {
     pub(super) fn may_have_faults(&self) -> bool {
         self.faults.is_some() || self.script.is_some()
     }
-
-    /// Removes the subject's password from the campaign's log patterns, which plans contain.
-    pub(super) fn with_concealed_patterns(mut self) -> Campaign {
-        if let Some(Ok(Some(password))) = self.subject.as_ref().map(Subject::password) {
-            password.conceal_in_patterns(self.log_patterns.forbidden.iter_mut().chain(&mut self.log_patterns.allowed));
-        }
-        self
-    }
 }
 
 /// The steps of a scenario.

@@ -7,6 +7,7 @@ use hearsay_faults::key;
 use hearsay_faults::reading::{KeySpec, Shape};
 
 use super::custom_fault::TIMEOUT_MIN_MS;
+use super::secrets::keys::{DOTENV, ENV_FILES, NOT_SECRET, SECRET_SOURCES, SECRETS};
 use super::setup::SETUP_WITHIN_MIN_MS;
 use crate::bounds::{NAME, PROCESSES_MAX};
 
@@ -23,6 +24,10 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("parameters", Shape::Dictionary("name", &Shape::Scalar), default "{}",
         "Parameters with their default values. `{NAME}` stands for the value in commands, files, environment variables \
          and readiness checks. A campaign or `--set` can change it."),
+    SECRETS,
+    NOT_SECRET,
+    SECRET_SOURCES,
+    DOTENV,
     key!("roles", Shape::Dictionary("role", &Shape::Map(ROLE_KEYS)), default "{}",
         "Groups of nodes with their own settings. Nodes are numbered in the order of the roles. The host name \
          `ROLE` resolves to all nodes of a role, and `ROLE-1` to its first node."),
@@ -67,6 +72,7 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         "The size and crash model of the disk that holds `{data}`. A campaign can override each setting."),
     key!("environment", Shape::Dictionary("variable", &Shape::Scalar), default "{}",
         "Environment variables for the processes of a node."),
+    ENV_FILES,
     key!("member", Shape::Scalar, default "\"{address}\"",
         "The template for each node's entry in `{members}` and `{others}`."),
     key!("ready", Shape::Map(READY_KEYS), default "{}",
@@ -164,6 +170,7 @@ pub(super) const ROLE_KEYS: &[KeySpec] = &[
         "Files in addition to the top-level files. They replace files of the same name."),
     key!("environment", Shape::Dictionary("variable", &Shape::Scalar), default "{}",
         "Environment variables in addition to the top-level variables. They replace variables of the same name."),
+    ENV_FILES,
     key!("listening", Shape::Map(READY_KEYS), unset "the top-level key",
         "The checks that these nodes must pass before `setup` runs."),
     key!("ready", Shape::Map(READY_KEYS), unset "the top-level key",
@@ -198,7 +205,7 @@ pub(super) const ROLE_KEYS: &[KeySpec] = &[
          Volumes and StopSignal also apply."),
     key!("mounts", Shape::Dictionary("absolute path", &Shape::Text("path")), default "{}",
         "With `image`, the host's file or directory for each path in the image, relative to `directory`. A node's \
-         changes never reach the host."),
+         changes never reach the host. `{files}/NAME` mounts an entry of `files` instead."),
     key!("shared_volumes", Shape::Dictionary("absolute path", &Shape::Text("volume name")), default "{}",
         "With `image`, the volume for each path in the image, as `NAME` or `NAME/SUBDIRECTORY`. All paths with one \
          name show the same files. Disk faults affect the volume only if a single node uses it."),

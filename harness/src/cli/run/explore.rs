@@ -96,7 +96,7 @@ pub(crate) fn run(args: &ExploreArgs) -> ExitCode {
         Ok(prepared) => prepared,
         Err(error) => return report_usage_error(&error),
     };
-    let processes = match Processes::new(|job: &Job| args.job_command(job), false) {
+    let processes = match Processes::new(|job: &Job| args.job_command(job, &options), false) {
         Ok(processes) => processes,
         Err(error) => return failed(&error),
     };
@@ -188,11 +188,11 @@ impl ExploreArgs {
     }
 
     /// Returns the child process that runs the plan of a job.
-    fn job_command(&self, job: &Job) -> Command {
+    fn job_command(&self, job: &Job, options: &Options) -> Command {
         let firewall = self.firewall.to_possible_value().expect("every kind of firewall has a name");
         let mut command = platform::own_command();
         command.args(["run", "--json", "--quiet", "--firewall", firewall.get_name(), "--plan"]).args(&job.plan);
-        command.arg("--store").arg(&self.store);
+        command.arg("--store").arg(&self.store).envs(options.secrets.iter().map(|(name, it)| (name, it.expose())));
         command
     }
 }

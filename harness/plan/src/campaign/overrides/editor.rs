@@ -6,6 +6,7 @@ use super::paths::{FIXED_KEYS, Paths, Step, assign, dotted, entry, switched_work
 use crate::campaign::load::{Source, find, load};
 use crate::campaign::parse::{is_all_guarantees, parse_tree, with_implied_workload};
 use crate::campaign::{Campaign, CampaignError};
+use crate::subject::without_secret_lines;
 
 use super::{Override, OverrideError};
 
@@ -185,7 +186,7 @@ impl Editor<'_> {
             return Err(self.describe_errors(errors));
         }
         campaign.warnings = warnings.into_iter().map(|warning| self.describe_in_file(warning)).collect();
-        Ok(campaign.with_concealed_patterns())
+        Ok(campaign.with_secrets_concealed(&self.source.files(&self.root)))
     }
 
     fn override_at(&self, place: Place) -> Option<&Override> {
@@ -193,7 +194,7 @@ impl Editor<'_> {
     }
 
     fn describe_in_file(&self, diagnostic: Mistake) -> String {
-        Mistakes::new(&self.source.file, &self.source.text, vec![diagnostic]).to_string()
+        without_secret_lines(&Mistakes::new(&self.source.file, &self.source.text, vec![diagnostic]).to_string())
     }
 
     /// Renders each error at its override. An error in the file names all overrides, unless the
