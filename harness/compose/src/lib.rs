@@ -3,6 +3,8 @@
 //! Compose itself merges, interpolates and validates the files. Each step of the conversion then
 //! removes the keys that it carries over from the normalized project, and all remaining keys are
 //! reported. **A key that this crate does not know is therefore never dropped silently.**
+//!
+//! The subject refers to variables and env files instead of copying their values, which may be secret.
 
 mod campaign;
 mod images;
@@ -10,6 +12,7 @@ mod keys;
 mod names;
 mod normalize;
 mod project;
+mod references;
 mod role;
 mod service;
 mod sources;
@@ -20,6 +23,10 @@ mod tests;
 mod yaml;
 
 use std::path::{Path, PathBuf};
+
+use hearsay_plan::subject::Variables;
+
+use crate::references::References;
 
 /// The result of a conversion.
 #[derive(Debug)]
@@ -62,7 +69,15 @@ impl Error {
 /// Returns an error if Compose is missing or rejects the files, or if no service would run.
 pub fn import(files: &[PathBuf], profiles: &[String], directory: &Path) -> Result<Import, Error> {
     let normalized = normalize::run(files, profiles)?;
-    let project = project::convert(normalized.config, &normalized.services, directory)?;
+    let project_directory = Path::new(".").join(files.first().and_then(|file| file.parent()).unwrap_or(Path::new("")));
+    let dotenv = storage::resolve(&project_directory).join(".env");
+    let variables =
+        Variables::of_process(Some(&dotenv)).map_err(|error| Error::new(error.to_string(), "correct the file"))?;
+    let references = References::new(normalized.written, variables);
+    let mut project = project::convert(normalized.config, references, &normalized.services, directory)?;
+    if !project.secret_sources.is_empty() || project.roles.iter().any(|role| !role.env_files.is_empty()) {
+        project.dotenv = Some(storage::relative(&dotenv, &storage::resolve(directory)));
+    }
 
     let mut warnings = normalized.warnings;
     warnings.extend(subject::warnings(&project));

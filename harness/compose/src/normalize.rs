@@ -15,6 +15,8 @@ const INSTALL: &str = "install Docker Compose 2 or later (https://docs.docker.co
 /// A project in Compose's canonical form.
 pub(crate) struct Normalized {
     pub(crate) config: Value,
+    /// The merged files before interpolation.
+    pub(crate) written: Value,
     /// The names of all services, including those of inactive profiles.
     pub(crate) services: Vec<String>,
     pub(crate) warnings: Vec<String>,
@@ -60,10 +62,24 @@ pub(crate) fn run(files: &[PathBuf], profiles: &[String]) -> Result<Normalized, 
         }
     };
 
+    let parse = |json: &str| {
+        serde_json::from_str::<Value>(json)
+            .map_err(|error| Error::new(format!("Compose did not print JSON: {error}"), INSTALL))
+    };
+    let cannot_keep = |problem: String| {
+        let help = "upgrade Compose, and use no variables in the paths of `include` and `extends`";
+        Error::new(format!("cannot keep the references to variables: {problem}"), help)
+    };
+    let written = config(profiles, &["--format", "json", "--no-interpolate"]);
+    let written = parse(&written.map_err(|error| cannot_keep(error.problem))?.0)?;
     // Compose doubles every `$`, so that its output is again a valid input.
-    let config = serde_json::from_str(&json.replace("$$", "$"))
-        .map_err(|error| Error::new(format!("Compose did not print JSON: {error}"), INSTALL))?;
-    Ok(Normalized { config, services, warnings })
+    let config = parse(&json.replace("$$", "$"))?;
+
+    let mut active = config["services"].as_object().into_iter().flat_map(|services| services.keys());
+    if let Some(name) = active.find(|name| written["services"][name].is_null()) {
+        return Err(cannot_keep(format!("without interpolation, Compose omits the service `{name}`")));
+    }
+    Ok(Normalized { config, written, services, warnings })
 }
 
 /// Returns whether a tool is installed. Version 1 cannot print JSON.

@@ -7,6 +7,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use crate::keys::{Omitted, add_remainder, entries, take, take_equal, text, texts};
+use crate::references::References;
 use crate::role::Role;
 use crate::{Error, images, names, service, storage};
 
@@ -16,6 +17,10 @@ pub(crate) struct Project {
     pub(crate) name: String,
     /// The image for each parameter.
     pub(crate) images: BTreeMap<String, String>,
+    /// The entries of `secret_sources`, as YAML.
+    pub(crate) secret_sources: BTreeMap<String, String>,
+    /// The path of the project's `.env` file, if the subject refers to variables.
+    pub(crate) dotenv: Option<String>,
     pub(crate) roles: Vec<Role>,
     /// The names and contents of the files for inline configs.
     pub(crate) files: BTreeMap<String, String>,
@@ -24,7 +29,12 @@ pub(crate) struct Project {
 }
 
 /// Converts a normalized project. `all_services` includes the services of inactive profiles.
-pub(crate) fn convert(mut config: Value, all_services: &[String], directory: &Path) -> Result<Project, Error> {
+pub(crate) fn convert(
+    mut config: Value,
+    mut references: References,
+    all_services: &[String],
+    directory: &Path,
+) -> Result<Project, Error> {
     let name = take(&mut config, "/name", text).unwrap_or_default();
     let mut omitted = Omitted::new();
     for service in all_services.iter().filter(|service| config["services"].get(service).is_none()) {
@@ -43,9 +53,10 @@ pub(crate) fn convert(mut config: Value, all_services: &[String], directory: &Pa
     convert_dependencies(&mut roles);
     for role in &mut roles {
         service::convert(role);
+        references.restore(role, &storage::resolve(directory));
     }
     let images = images::convert(&name, &mut roles);
-    let files = storage::convert(&mut config, &mut roles, directory);
+    let files = storage::convert(&mut config, &mut roles, &mut references, directory);
     if !roles.iter().any(|role| role.clients) {
         for role in &mut roles {
             role.clients = !role.job;
@@ -56,7 +67,15 @@ pub(crate) fn convert(mut config: Value, all_services: &[String], directory: &Pa
         add_remainder(&role.keys, "", &mut role.omitted);
     }
     add_remainder(&config, "", &mut omitted);
-    Ok(Project { name: names::simplify(&name), images, roles, files, omitted })
+    Ok(Project {
+        name: names::simplify(&name),
+        images,
+        secret_sources: references.sources,
+        dotenv: None,
+        roles,
+        files,
+        omitted,
+    })
 }
 
 fn select_services(config: &mut Value, omitted: &mut Omitted) -> Vec<Role> {

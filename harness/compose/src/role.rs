@@ -39,6 +39,9 @@ pub(crate) struct Role {
     pub(crate) user: Option<String>,
     pub(crate) stop_signal: Option<&'static str>,
     pub(crate) environment: BTreeMap<String, String>,
+    /// The entries, as YAML.
+    pub(crate) env_files: Vec<String>,
+    pub(crate) files: BTreeMap<String, String>,
     pub(crate) volumes: BTreeSet<String>,
     pub(crate) mounts: BTreeMap<String, String>,
     pub(crate) shared_volumes: BTreeMap<String, String>,

@@ -16,19 +16,19 @@ pub(crate) fn convert(role: &mut Role) {
 
     let commands = [&mut role.entrypoint, &mut role.command, &mut role.health_check];
     for text in commands.into_iter().flatten().flatten().chain(role.environment.values_mut()) {
-        *text = escape_placeholders(text);
+        *text = escape_placeholders(text, "{brace}");
     }
 }
 
-/// Writes `{brace}` for each `{` that a subject would read as the start of a placeholder.
-fn escape_placeholders(text: &str) -> String {
+/// Writes the placeholder `brace` for each `{` that a subject would read as the start of a placeholder.
+pub(crate) fn escape_placeholders(text: &str, brace: &str) -> String {
     let is_in_name = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "_-.".contains(letter);
     let mut parts = text.split('{');
     let mut escaped = parts.next().unwrap_or_default().to_owned();
     for part in parts {
         let has_name = part.split_once('}').is_some_and(|(name, _)| !name.is_empty() && name.chars().all(is_in_name));
-        let brace = if has_name && !escaped.ends_with('$') { "{brace}" } else { "{" };
-        escaped.extend([brace, part]);
+        let start = if has_name && !escaped.ends_with('$') { brace } else { "{" };
+        escaped.extend([start, part]);
     }
     escaped
 }

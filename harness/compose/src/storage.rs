@@ -6,14 +6,21 @@
 use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 
+use hearsay_plan::subject::IN_FILES;
 use serde_json::Value;
 
 use crate::keys::{add_remainder, entries, items, take, take_equal, text, texts};
+use crate::references::References;
 use crate::role::Role;
 use crate::sources::{SharedVolume, Source, Uses, inherit_volumes};
 
 /// Returns the names and contents of the files to write for inline configs.
-pub(crate) fn convert(config: &mut Value, roles: &mut [Role], directory: &Path) -> BTreeMap<String, String> {
+pub(crate) fn convert(
+    config: &mut Value,
+    roles: &mut [Role],
+    references: &mut References,
+    directory: &Path,
+) -> BTreeMap<String, String> {
     let directory = resolve(directory);
     merge_volumes(config, roles);
     inherit_volumes(roles);
@@ -27,12 +34,23 @@ pub(crate) fn convert(config: &mut Value, roles: &mut [Role], directory: &Path) 
 
     let mut files = BTreeMap::new();
     for (key, base) in [("configs", "/"), ("secrets", "/run/secrets/")] {
+        let generated = take_generated_files(config, key, references);
         let sources = take_sources(config, key, &directory, &mut files);
+        for (name, source) in sources.iter().filter(|(_, source)| key == "secrets" && !files.contains_key(*source)) {
+            references.add_file(name, source);
+        }
+
         for role in roles.iter_mut() {
             convert_entries(role, key, "/source", |role, name, entry| {
                 let target = take(entry, "/target", text).unwrap_or_else(|| name.to_owned());
-                let source = sources.get(name).ok_or("save the value in a file, and add the file to `mounts`")?;
                 let target = if target.starts_with('/') { target } else { format!("{base}{target}") };
+                if let Some(text) = generated.get(name) {
+                    role.files.insert(format!("{key}-{name}"), text.clone());
+                    role.mounts.insert(target, format!("{IN_FILES}{key}-{name}"));
+                    return Ok(());
+                }
+
+                let source = sources.get(name).ok_or("save the value in a file, and add the file to `mounts`")?;
                 let exists = files.contains_key(source) || resolve(&directory.join(source)).exists();
                 // Compose mounts a file read-only, but copies inline content.
                 role.read_only.extend((!files.contains_key(source)).then(|| target.clone()));
@@ -154,6 +172,19 @@ fn add_mount(role: &mut Role, target: String, source: String, exists: bool) {
     role.mounts.insert(target, source);
 }
 
+/// Returns the text for `files` of each config or secret whose content depends on variables.
+fn take_generated_files(config: &mut Value, key: &str, references: &mut References) -> BTreeMap<String, String> {
+    let mut generated = BTreeMap::new();
+    for (name, definition) in entries(config, key) {
+        if let Some(template) = references.generated_file(key, name, definition) {
+            take(definition, "/environment", text);
+            take(definition, "/content", text);
+            generated.insert(name.clone(), template);
+        }
+    }
+    generated
+}
+
 /// Returns the file for each config or secret that has one, and adds inline contents to `files`.
 fn take_sources(
     config: &mut Value,
@@ -166,8 +197,7 @@ fn take_sources(
         take(definition, "/name", text);
         if let Some(path) = take(definition, "/file", text) {
             sources.insert(name.clone(), relative(Path::new(&path), directory));
-        } else if definition["environment"].is_null()
-            && !name.contains(['/', '\\'])
+        } else if !name.contains(['/', '\\'])
             && let Some(content) = take(definition, "/content", text)
         {
             sources.insert(name.clone(), format!("{key}-{name}"));
@@ -178,7 +208,7 @@ fn take_sources(
 }
 
 /// Returns an absolute path without links or `..`, even if the path does not exist.
-fn resolve(path: &Path) -> PathBuf {
+pub(crate) fn resolve(path: &Path) -> PathBuf {
     let mut resolved = PathBuf::new();
     for component in std::path::absolute(path).as_deref().unwrap_or(path).components() {
         if component == Component::ParentDir {
@@ -192,7 +222,7 @@ fn resolve(path: &Path) -> PathBuf {
 }
 
 /// Returns a path relative to a resolved directory, unless they have only the root in common.
-fn relative(path: &Path, directory: &Path) -> String {
+pub(crate) fn relative(path: &Path, directory: &Path) -> String {
     let mut ancestors = directory.ancestors().filter(|ancestor| ancestor.parent().is_some()).enumerate();
     match ancestors.find_map(|(levels, ancestor)| Some((levels, path.strip_prefix(ancestor).ok()?))) {
         Some((0, rest)) => format!("./{}", rest.display()),

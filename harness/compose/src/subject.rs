@@ -7,16 +7,15 @@ use crate::project::Project;
 use crate::role::Role;
 use crate::yaml::{Block, scalar};
 
-const HEADER: &str = "\
-# Converted from a Compose project. Variables and env files were expanded, so check this file for
-# secrets before you commit it. See docs/reference/subject-keys.md for all keys.
-";
+const HEADER: &str = "# Converted from a Compose project. See docs/reference/subject-keys.md for all keys.\n";
 const IMAGES: &str = "
 # Hearsay does not build images. For a local build, use `docker-daemon:NAME:TAG`,
 # `docker-archive:FILE` or `oci-archive:FILE`, here or with `--set PARAMETER=IMAGE`.
 ";
-const SECRETS: &str = "the new files contain the values of variables and env files, and so will stored runs; \
-                       check them for secrets before you share them";
+const SECRETS: &str = "
+# Each run reads these values again, and keeps them out of its plan and its output.
+# To see an ordinary setting in the logs, add its name to `not_secret`.
+";
 
 pub(crate) fn render(project: &Project) -> String {
     let mut text = HEADER.to_owned();
@@ -25,6 +24,16 @@ pub(crate) fn render(project: &Project) -> String {
     comment_on_omitted(&project.omitted, &mut top);
     top.text.push_str(IMAGES);
     top.map("parameters", &project.images);
+    if project.dotenv.is_some() || !project.secret_sources.is_empty() {
+        top.text.push_str(SECRETS);
+        top.optional("dotenv", project.dotenv.as_deref());
+    }
+    if !project.secret_sources.is_empty() {
+        top.line("secret_sources:");
+        for (name, source) in &project.secret_sources {
+            top.line(&format!("  {}: {source}", scalar(name)));
+        }
+    }
 
     text.push_str("\nroles:");
     for role in &project.roles {
@@ -63,6 +72,10 @@ fn render_role(role: &Role, block: &mut Block<'_>) {
         block.line("stdin_open: true");
     }
     block.map("environment", &role.environment);
+    if !role.env_files.is_empty() {
+        block.line(&format!("env_files: [{}]", role.env_files.join(", ")));
+    }
+    block.map("files", &role.files);
 
     // Even an empty list puts the volumes that the image declares on the node's disk.
     block.list("volumes", &role.volumes);
@@ -121,6 +134,5 @@ pub(crate) fn warnings(project: &Project) -> Vec<String> {
         .into_iter()
         .filter(|(_, lines)| !lines.is_empty())
         .map(|(title, lines)| format!("{title}:\n  {}", lines.join("\n  ")))
-        .chain([SECRETS.to_owned()])
         .collect()
 }

@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::project::{self, Project};
+use crate::references::References;
 use crate::{campaign, subject, yaml};
 
 /// Converts a project. A service without an image or a build gets an image.
@@ -16,7 +17,7 @@ fn convert_in(mut config: Value, directory: &Path) -> Project {
             service["image"] = "app:1".into();
         }
     }
-    project::convert(config, &[], directory).unwrap()
+    project::convert(config, References::default(), &[], directory).unwrap()
 }
 
 fn convert(services: Value) -> Project {
@@ -58,9 +59,9 @@ fn every_remaining_key_is_named_in_both_places_without_its_value() {
 #[test]
 fn services_that_do_not_run_are_named() {
     let config = json!({"services": {"a": {"image": "a", "scale": 3}, "b": {"image": "b", "scale": 0}}});
-    let project = project::convert(config, &["debug".to_owned()], Path::new(".")).unwrap();
+    let project = project::convert(config, References::default(), &["debug".to_owned()], Path::new(".")).unwrap();
     assert_contains(&project, &["nodes: 3", "services.b (no replicas)", "services.debug (inactive profile"]);
-    assert!(project::convert(json!({"services": {}}), &[], Path::new(".")).is_err());
+    assert!(project::convert(json!({"services": {}}), References::default(), &[], Path::new(".")).is_err());
 }
 
 #[test]
@@ -107,6 +108,58 @@ fn an_awaited_service_is_a_job() {
 fn only_braces_that_look_like_placeholders_are_escaped() {
     let project = convert(json!({"a": {"command": ["%{http_code} {{node}}"], "environment": {"A": "${a} {} {A} {"}}}));
     assert_contains(&project, &["%{brace}http_code} {{brace}node}}", "${a} {} {A} {"]);
+}
+
+#[test]
+fn variables_and_env_files_become_references() {
+    let directory = tempfile::tempdir().unwrap();
+    let root = directory.path().canonicalize().unwrap();
+    fs::write(root.join("app.env"), "KEY=made-up-1").unwrap();
+    let written = json!({
+        "services": {"a": {
+            "image": "a:${TAG:-1}", "env_file": [{"path": root.join("app.env")}],
+            "environment": ["URL=db://u:${PW}@{node}/$$x", "PASSED", "ABSENT", "LEVEL=${LEVEL:-info}"],
+            "command": "run $FLAGS '${FLAGS}' --pw=$PW", "healthcheck": {"test": "ping ${PW}"},
+        }},
+        "configs": {"c": {"content": "{data} $PW"}},
+    });
+    let config = json!({
+        "name": "shop",
+        "services": {"a": {
+            "image": "a:1", "configs": [{"source": "c"}],
+            "environment": {
+                "KEY": "made-up-1", "URL": "db://u:made-up-2@{node}/$x", "PASSED": "made-up-3", "ABSENT": null,
+                "LEVEL": "info",
+            },
+            "command": ["run", "-a", "made-up-4", "-a made-up-4", "--pw=made-up-2"],
+            "healthcheck": {"test": ["CMD-SHELL", "ping made-up-2"]},
+        }},
+        "configs": {"c": {"content": "{data} made-up-2"}},
+    });
+    let convert = |password: &str| {
+        let variables = [("PW", password), ("PASSED", "made-up-3"), ("FLAGS", "-a made-up-4")];
+        let variables = variables.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        project::convert(config.clone(), References::new(written.clone(), variables), &[], &root).unwrap()
+    };
+
+    let project = convert("made-up-2");
+    assert_contains(
+        &project,
+        &[
+            r#"URL: "db://u:{secret.pw}@{brace}node}/$x""#,
+            r#"command: [run, "{secret.flags...}", "{secret.flags}", "--pw={secret.pw}"]"#,
+            r#"health_check: [/bin/sh, -c, "ping {secret.pw}"]"#,
+            r#"configs-c: "{literal.brace}data} {secret.pw}""#,
+            r#"level: {expand: "${LEVEL:-info}"}"#,
+            "absent: {variable: ABSENT, optional: true}",
+            "passed: {variable: PASSED}",
+            "env_files: [./app.env]",
+            "the variables in image were replaced",
+        ],
+    );
+    let text = subject::render(&project);
+    assert!(project.files.is_empty() && !text.contains("made-up") && !text.contains("other values"), "{text}");
+    assert_contains(&convert("another"), &["other values than Compose for URL, command, health_check"]);
 }
 
 #[test]
@@ -169,10 +222,11 @@ fn data_becomes_a_volume_and_input_becomes_a_mount() {
             "read_only: [/run/secrets/key]",
         ],
     );
-    let mounts = json!({"/conf": "../conf", "/inline": "configs-inline", "/run/secrets/key": "../key"});
+    let mounts = json!({"/conf": "../conf", "/inline": "configs-inline", "/run/secrets/key": "../key",
+        "/run/secrets/token": "{files}/secrets-token"});
     assert_eq!(json!(project.roles[0].mounts), mounts);
     assert_eq!(project.files["configs-inline"], "{node}");
-    assert_eq!(omitted(&project, 0), ["secrets[token]", "volumes[/a.sock]"]);
+    assert_eq!(omitted(&project, 0), ["volumes[/a.sock]"]);
     assert_eq!(omitted(&project, 1), [""; 0]);
 }
 

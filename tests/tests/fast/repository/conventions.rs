@@ -45,7 +45,7 @@ fn crates_depend_only_on_the_allowed_crates() {
         ("harness/inputs", &["checkers", "engine", "machine", "workloads"]),
         ("harness/analysis", &["checkers", "core", "engine", "plan", "machine", "sim", "support", "workloads"]),
         ("harness/machine", &[]),
-        ("harness/compose", &[]),
+        ("harness/compose", &["plan"]),
         (
             "harness/batch",
             &["analysis", "checkers", "core", "engine", "faults", "plan", "machine", "report", "sim", "workloads"],

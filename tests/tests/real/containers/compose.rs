@@ -22,7 +22,8 @@ services:
   seed:
     image: store:1
     env_file: seed.env
-    command: [sh, -c, 'redis-cli -h main_db set greeting "$${GREETING}"']
+    secrets: [suffix]
+    command: [sh, -c, 'read s </run/secrets/suffix; redis-cli -h main_db set greeting "$${GREETING}$$s"; echo $$s']
     depends_on: {main_db: {condition: service_healthy}}
   replica:
     image: store:1
@@ -30,8 +31,10 @@ services:
     depends_on: {seed: {condition: service_completed_successfully}}
   debug: {image: absent, profiles: [debug]}
 volumes: {data: }
+secrets:
+  suffix: {environment: SUFFIX}
 configs:
-  redis: {content: "protected-mode no\ndir /data\nappendonly yes\nappendfsync always\n"}
+  redis: {content: "protected-mode no\ndir /data\nappendonly yes\nappendfsync ${SYNC}\n"}
 "#;
 
 const BUILD_IMAGE: &str = r"
@@ -64,7 +67,8 @@ fn an_imported_project_passes_only_with_a_check_that_holds() {
     run(Command::new("sh").args(["-ec", BUILD_IMAGE]).current_dir(place.path())).expect_code(0);
     place.file("compose.yaml", COMPOSE);
     place.file("ports.yaml", "services: {replica: {ports: [6379]}}");
-    place.file("seed.env", "GREETING=hello{node}");
+    place.file("seed.env", "GREETING=outdated");
+    place.file(".env", "SUFFIX=made-up\nSYNC=always");
 
     let init = "init --from compose.yaml --from ports.yaml";
     run(place.hearsay(&["init", "--from", "compose.yaml"]).env("PATH", place.path()))
@@ -73,6 +77,9 @@ fn an_imported_project_passes_only_with_a_check_that_holds() {
     hearsay(&format!("{init} --profile degub")).expect_code(64).expect_output("the profiles are debug");
     hearsay(init).expect_code(0).expect_output("ulimits.nofile.soft").expect_output("services.debug");
     hearsay(init).expect_code(64).expect_output("no files were written");
+
+    assert!(!place.read("subject.yaml").contains("made-up"));
+    place.file("seed.env", "GREETING=hello{node}");
 
     let campaign = fs::read_to_string(place.path().join("campaign.yaml")).expect("the campaign exists");
     let (head, _) = campaign.split_once("phases:").expect("the campaign has phases");
@@ -84,7 +91,7 @@ fn an_imported_project_passes_only_with_a_check_that_holds() {
     test(&campaign).expect_code(2);
 
     let placeholder = campaign.lines().find(|line| line.starts_with("    check:")).expect("there is a check");
-    for (greeting, code) in [("hello.node.", 0), ("goodbye", 1)] {
+    for (greeting, code) in [("hello.node.made.up", 0), ("goodbye", 1)] {
         let check = format!("    check: [sh, -c, 'redis-cli -h main_db get greeting | grep -x {greeting}']");
         test(&campaign.replace(placeholder, &check)).expect_code(code);
     }
