@@ -16,8 +16,7 @@ use crate::storage::relative;
 use crate::yaml::scalar;
 
 /// The keys that are carried over with the values of their variables.
-const RESOLVED_KEYS: [&str; 8] =
-    ["image", "user", "working_dir", "hostname", "container_name", "volumes", "tmpfs", "links"];
+const RESOLVED_KEYS: [&str; 7] = ["image", "working_dir", "hostname", "container_name", "volumes", "tmpfs", "links"];
 /// Encloses the number of a reference while a command is split into words.
 const MARK: char = '\u{e000}';
 
@@ -70,6 +69,13 @@ impl References {
                 differing.push(key.to_owned());
             }
             *command = words;
+        }
+
+        if let Some(user) = service["user"].as_str().filter(|_| role.user.is_some() && has_reference(&service["user"]))
+        {
+            let Converted { text, value } = self.convert(user, "{");
+            differing.extend((role.user.as_ref() != Some(&value)).then(|| "user".to_owned()));
+            role.user = Some(text);
         }
 
         if !differing.is_empty() {

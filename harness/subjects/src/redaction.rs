@@ -6,13 +6,16 @@
 
 use hearsay_checkers::record::Refusal;
 use hearsay_engine::{ReplyError, RunOutcome};
-use hearsay_plan::Plan;
 use hearsay_plan::subject::Secret;
+use hearsay_plan::{Plan, Subject};
 
 use crate::{Answer, Trouble};
 
 /// Awaits a run, then redacts its outcome.
 pub(crate) async fn redacted_run(plan: &Plan, run: impl Future<Output = RunOutcome>) -> RunOutcome {
+    // A log is redacted with the secrets that are in use when it is opened, which can be before the cluster exists.
+    // The run itself reports a missing secret.
+    let _ = plan.subject.as_ref().map(Subject::filled_in);
     let mut outcome = run.await;
 
     let problems = outcome.problems.iter_mut().map(|problem| &mut problem.message);
@@ -21,7 +24,7 @@ pub(crate) async fn redacted_run(plan: &Plan, run: impl Future<Output = RunOutco
     for text in problems.chain(evidence).chain(versions).chain(&mut outcome.notes).chain(&mut outcome.pending) {
         *text = Secret::redact_all(text);
     }
-    outcome.notes.extend(plan.subject.as_ref().and_then(|subject| subject.secrets_for_replay()));
+    outcome.notes.extend(plan.subject.as_ref().and_then(Subject::secrets_for_replay));
     outcome
 }
 
@@ -54,4 +57,20 @@ fn mark_length(reason: &str) -> usize {
     let mut marks = errors.iter().map(String::as_str).chain(words).chain(refusals);
     let is_at_start = |mark: &&str| reason.get(..mark.len()).is_some_and(|start| start.eq_ignore_ascii_case(mark));
     marks.find(is_at_start).map_or(0, str::len)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_keeps_its_mark_even_if_that_contains_a_secret() {
+        let directory = tempfile::tempdir().unwrap();
+        let subject = "subject: a\nstart: [a]\nenvironment: {A_TOKEN: precondition}";
+        std::fs::write(directory.path().join("a.yaml"), subject).unwrap();
+        hearsay_plan::subject::load("a.yaml", directory.path()).unwrap();
+
+        let answer = redacted_answer(Answer::Fail(Refusal::Mismatch.error("saw precondition")));
+        assert_eq!(answer, Answer::Fail(Refusal::Mismatch.error("saw [redacted]")));
+    }
 }

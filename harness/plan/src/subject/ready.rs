@@ -29,11 +29,13 @@ impl Ready {
 
     /// Returns an error message if the checks under `key` could never pass.
     pub(super) fn problem(&self, key: &str) -> Option<String> {
+        // A secret hides part of a text that was checked when the campaign was loaded.
+        let is_complete = |text: &str| !text.contains(&format!("{{{}", super::secrets::PLACEHOLDER_PREFIX));
         match (&self.tcp, &self.http, self.status) {
-            (Some(address), ..) if !address.contains(':') => {
+            (Some(address), ..) if !address.contains(':') && is_complete(address) => {
                 Some(format!("the address `{address}` in `{key}.tcp` has no port\nhelp: write \"{{address}}:PORT\""))
             }
-            (_, Some(url), _) if !url.starts_with("http://") => Some(format!(
+            (_, Some(url), _) if !url.starts_with("http://") && is_complete(url) => Some(format!(
                 "the URL `{url}` in `{key}.http` does not begin with http://\nhelp: for TLS, use `run: [curl, ...]`"
             )),
             (_, None, Some(_)) => {

@@ -72,7 +72,14 @@ impl RunArgs {
         let mut command = platform::own_command();
         command.args(["run", "--json"]).args(if is_silent { Some("--quiet") } else { verbosity_flag() });
         match &job.plan {
-            Some(path) => command.arg("--plan").arg(path),
+            Some(path) => {
+                // A plan lacks the secrets of `--set`.
+                let subject = self.campaign.as_ref().and_then(|name| self.load(name).ok()?.subject);
+                for (name, secret) in subject.iter().flat_map(|subject| subject.given_secrets()) {
+                    command.env(name, secret.expose());
+                }
+                command.arg("--plan").arg(path)
+            }
             None => command
                 .args(&self.campaign)
                 .args(["--seed", &job.seed.to_string()])

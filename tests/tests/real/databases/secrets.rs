@@ -43,7 +43,6 @@ campaign: leaky
 subject: subject.yaml
 workload: {command: {check: [sh, check.sh, '{api_token}']}}
 phases: {warmup: 500ms}
-forbidden_logs: [made-up-declared]
 ";
 
 fn assert_no_secret(directory: &Path) {
@@ -79,7 +78,10 @@ fn a_failed_run_reveals_no_secret_and_its_replay_asks_for_the_missing_one() {
         .expect_output("rejected [redacted]");
     assert!(place.latest().join("data/n1/binary").exists());
 
-    let replay = "run --plan store/latest/plan.yaml";
+    // A run that records events, as those of `explore` do, opens its logs before it starts the cluster.
+    let plan = place.read("store/latest/plan.yaml");
+    place.file("plan.yaml", &plan.replace("\noperations:", "\nrecord_events: true\noperations:"));
+    let replay = "run --plan plan.yaml";
     run(replay, &[]).expect_code(64).expect_output("export HEARSAY_SECRET_API_TOKEN");
     run(replay, &[("HEARSAY_SECRET_API_TOKEN", "made-up-option")]).expect_code(1).expect_output("rejected [redacted]");
     assert_no_secret(&place.path().join("store"));

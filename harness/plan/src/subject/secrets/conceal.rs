@@ -18,11 +18,10 @@ use crate::subject::Subject;
 use crate::subject::load::FILE_SIZE_MAX;
 use crate::subject::texts::{Texts, split_at_placeholders};
 
-/// The keys that describe a container. A word in them is no secret, even if it equals one such as `postgres`.
-#[rustfmt::skip]
-const CONTAINER_KEYS: [&str; 10] = [
-    "image", "data_mount", "volumes", "mounts", "shared_volumes", "tmpfs", "no_copy", "read_only", "working_dir", "user",
-];
+/// The keys with the paths and the user of a container. They must agree with each other, so they stay as they are even
+/// if a variable such as `TLS_PRIVATE_KEY` has the same value.
+const CONTAINER_KEYS: [&str; 9] =
+    ["data_mount", "volumes", "mounts", "shared_volumes", "tmpfs", "no_copy", "read_only", "working_dir", "user"];
 
 impl Campaign {
     /// Removes all secrets from the campaign. A replay reads a value again from the first of `files` that has it.
@@ -97,6 +96,8 @@ impl Subject {
 
         for id in absent {
             self.secret_sources.remove(&id);
+            self.secrets.retain(|name| *name != id);
+            self.not_secret.retain(|name| *name != id);
             for environment in self.environments() {
                 environment.retain(|_, value| *value != placeholder_for(&id));
             }
@@ -126,7 +127,8 @@ impl Subject {
 
     /// Replaces a secret with its placeholder in all commands, files, settings and log patterns.
     pub(super) fn conceal(&mut self, secret: &Secret, placeholder: &str) {
-        let is_public = |key: &str| secret.is_plain() && CONTAINER_KEYS.contains(&key);
+        // The name of an image is no secret, even if it equals a password such as `postgres`.
+        let is_public = |key: &str| CONTAINER_KEYS.contains(&key) || (key == "image" && secret.is_plain());
         let used = self.placeholders();
         for (name, value) in &mut self.parameters {
             if !used.iter().any(|(key, used)| used == name && is_public(key)) {
@@ -232,12 +234,12 @@ pub(crate) fn scalar_text(node: &Node, text: &str) -> Option<String> {
     }
 }
 
-/// Replaces the text between the placeholders of a secret value, except for separators and switches. `replace`
-/// receives the index of each such part.
-fn replace_literal_parts(value: &str, mut replace: impl FnMut(usize, &str) -> String) -> String {
+/// Replaces the text between the placeholders of a secret value, except for separators, ports and switches.
+/// `replace` receives the index of each such part.
+pub(super) fn replace_literal_parts(value: &str, mut replace: impl FnMut(usize, &str) -> String) -> String {
     let mut result = String::new();
     for (index, (part, is_placeholder)) in split_at_placeholders(value).into_iter().enumerate() {
-        let is_separator = part != value && !part.contains(char::is_alphanumeric);
+        let is_separator = part != value && part.len() <= ":65535".len() && !part.contains(char::is_alphabetic);
         if is_placeholder || is_separator || Secret(part.to_owned()).is_switch() {
             result += part;
         } else {

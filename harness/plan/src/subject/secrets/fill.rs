@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use super::conceal::replace_literal_parts;
 use super::password::{FALLBACK_VARIABLE, PLACEHOLDER};
 use super::source::variable_for;
 use super::{Secret, SecretSource, VariableError, Variables, in_use};
@@ -55,6 +56,14 @@ pub enum SecretError {
     NoPassword,
 }
 
+/// The results of reading the sources of a subject.
+#[derive(Default)]
+struct Lookup {
+    values: BTreeMap<String, Secret>,
+    /// The name of each other secret, with the reason.
+    unavailable: Vec<(String, String)>,
+}
+
 fn describe_unavailable(secrets: &[(String, String)]) -> String {
     let describe = |(id, reason): &(String, String)| {
         let variable = variable_for(id);
@@ -100,7 +109,7 @@ impl Subject {
         }
 
         let used = self.used_secrets();
-        let (values, mut unavailable) = self.look_up_secrets()?;
+        let Lookup { values, mut unavailable } = self.look_up_secrets()?;
         // A mounted file is listed only so that output is redacted with it, and it may be binary.
         unavailable.retain(|(id, _)| used.contains(id) || !self.secret_sources[id].is_entire_file());
         if !unavailable.is_empty() {
@@ -143,7 +152,7 @@ impl Subject {
     /// Returns the available secrets for which the texts of a campaign are searched, longest first.
     pub(super) fn secrets_with_placeholders(&self) -> Vec<(Secret, String)> {
         let mut all = Vec::from_iter(self.password().ok().flatten().map(|secret| (secret, PLACEHOLDER.to_owned())));
-        let (values, _) = self.look_up_secrets().unwrap_or_default();
+        let values = self.look_up_secrets().unwrap_or_default().values;
         all.extend(values.into_iter().map(|(id, secret)| (secret, placeholder_for(&id))));
         all.sort_by_key(|(secret, _)| std::cmp::Reverse(secret.0.len()));
         all
@@ -160,9 +169,10 @@ impl Subject {
         let variables = subject.environments().into_iter().flat_map(|environment| environment.iter());
         let variables = variables.filter(|(name, _)| self.is_secret_name(name));
         for (_, text) in self.parameters.iter().filter(|(name, _)| secret_parameters.contains(*name)).chain(variables) {
-            for (part, _) in split_at_placeholders(text).into_iter().filter(|(_, is_placeholder)| !is_placeholder) {
+            replace_literal_parts(text, |_, part| {
                 Secret(part.to_owned()).mark_in_use_if_distinctive();
-            }
+                String::new()
+            });
         }
 
         for (name, value) in Variables::of_process(None).unwrap_or_default().values {
@@ -172,16 +182,16 @@ impl Subject {
         }
     }
 
-    pub(super) fn variables(&self) -> Result<Variables, VariableError> {
+    fn variables(&self) -> Result<Variables, VariableError> {
         Variables::of_process(self.dotenv.as_ref().map(|path| self.folder.join(path)).as_deref())
     }
 
-    /// Returns the value of each available secret, and the reason for each other one. Marks the values as in use.
-    fn look_up_secrets(&self) -> Result<(BTreeMap<String, Secret>, Vec<(String, String)>), VariableError> {
+    /// Reads every source, and marks the values as in use.
+    fn look_up_secrets(&self) -> Result<Lookup, VariableError> {
         let mut values = BTreeMap::new();
         let mut unavailable = Vec::new();
         if self.secret_sources.is_empty() {
-            return Ok((values, unavailable));
+            return Ok(Lookup { values, unavailable });
         }
 
         let mut variables = self.variables()?;
@@ -205,7 +215,7 @@ impl Subject {
             }
             values.insert(id.clone(), secret);
         }
-        Ok((values, unavailable))
+        Ok(Lookup { values, unavailable })
     }
 
     /// Returns the names of the secrets that the subject's texts use.

@@ -17,9 +17,9 @@ pub(in crate::subject) const DOTENV: KeySpec = key!("dotenv", Shape::Text("path"
     "An env file that supplies the variables which the environment lacks, to `secret_sources` and `env_files`. It \
      need not exist.");
 pub(in crate::subject) const ENV_FILES: KeySpec = key!("env_files", FILES, default "[]",
-    "Files with further variables, which are all secret. `environment` takes precedence. An entry is a path, or a map \
-     with `path`. In a map, `optional: true` allows a missing file, and `raw: true` makes quotes and `$` ordinary \
-     characters.");
+    "Files with further variables, which are all secret. `environment` takes precedence. An entry is a path, or a \
+     map with `path`. In a map, `optional: true` allows a missing file, and `raw: true` makes quotes and `$` \
+     ordinary characters.");
 
 const SOURCE_KEYS: &[KeySpec] = &[
     key!("variable", Shape::Text("variable"), unset "another origin", "The environment variable that has the value."),

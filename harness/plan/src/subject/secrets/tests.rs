@@ -91,8 +91,9 @@ fn a_plan_has_no_secret_but_recovers_each_from_its_file() {
 
 #[test]
 fn a_step_conceals_the_parameter_that_it_changes() {
-    let steps = "workload: {command: {}}\nsteps:\n  - configure: {target: n1, parameters: {api_token: made-up-next}}\n  \
-                 - restart: n1\n  - check: test made-up-first";
+    let steps = "workload: {command: {}}\nsteps:\n  \
+                 - configure: {target: n1, parameters: {api_token: made-up-next}}\n  \
+                 - crash: {target: n1, for: 1s}\n  - check: test made-up-first";
     let project = Project::new("parameters: {api_token: made-up-first}\nstart: [server, '{api_token}']", steps);
     let mut subject = project.stored_plan(&[]).subject.unwrap();
 
@@ -134,7 +135,8 @@ fn common_values_and_exempt_names_change_nothing_else() {
          environment: {{A_TOKEN: 1, B_TOKEN: true, C_TOKEN: '', D_TOKEN: ab, E_TOKEN: secret, F_TOKEN: address, \
          PAGE_TOKEN: page-two}}"
     );
-    let plan = Project::new(&subject, WORKLOAD).stored_plan(&[]);
+    let project = Project::new(&subject, WORKLOAD);
+    let plan = project.stored_plan(&[]);
     assert_eq!(filled(&plan).start, start);
 
     let stored = plan.subject.unwrap();
@@ -142,6 +144,16 @@ fn common_values_and_exempt_names_change_nothing_else() {
     assert_eq!(stored.image.unwrap(), "secret:16");
     assert_eq!(Vec::from_iter(stored.secret_sources.keys()), ["d_token", "e_token", "f_token"]);
     assert_eq!(Secret::redact_all("1 true ab page-two"), "1 true ab page-two");
+}
+
+#[test]
+fn a_plan_stays_valid_if_a_secret_equals_a_path_or_the_start_of_a_url() {
+    let subject = "secrets: [URL]\nroles:\n  a:\n    image: app\n    mounts: {/etc/a.key: a.key}\n    \
+        read_only: [/etc/a.key]\n    ready: {http: 'http://{address}:8080'}\n    \
+        environment: {TLS_PRIVATE_KEY: /etc/a.key, URL: 'http://{address}:8080'}";
+    let project = Project::new(subject, WORKLOAD);
+    let subject = filled(&project.stored_plan(&[]));
+    assert_eq!(subject.for_node(NodeId(1)).ready.http.as_deref(), Some("http://{address}:8080"));
 }
 
 #[test]
