@@ -70,7 +70,8 @@ fn boxed_run<'a>(
     progress: &'a Progress,
 ) -> LocalBoxFuture<'a, RunOutcome> {
     if plan.subject.as_ref().is_some_and(|subject| subject.maelstrom().is_some()) {
-        return Box::pin(maelstrom::execute(plan, directory, firewall, sandbox, progress));
+        let run = maelstrom::execute(plan, directory, firewall, sandbox, progress);
+        return Box::pin(crate::redaction::redacted_run(plan, run));
     }
     let run = execute_on(plan, directory, firewall, progress, move || Cluster::spawn(plan, directory, sandbox, disks));
     Box::pin(crate::redaction::redacted_run(plan, run))
