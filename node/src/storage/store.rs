@@ -86,6 +86,12 @@ pub enum StoreError {
     /// The data directory cannot be created.
     #[error("cannot create the data directory {0}: {1}")]
     Directory(PathBuf, std::io::Error),
+    /// The store's files are open to other users, and their mode cannot be changed.
+    #[error(
+        "cannot make the store in {0} private: {1}\n\
+         help: make the user who runs the node the owner of the directory and its files"
+    )]
+    Shared(PathBuf, std::io::Error),
     /// Another process has the store open.
     #[error("another process has {0} open\nhelp: stop that process, or give this node its own data directory")]
     InUse(PathBuf),
@@ -179,6 +185,7 @@ impl Store {
         let table = Table::open(&path, !had_table).map_err(|error| failed("opened", error))?;
         let Recovered { contents, journals, latest, has_table, has_groups } =
             recover(&directory, &table, journal_bytes_max).map_err(|error| failed("read", error))?;
+        directory.make_private().map_err(|error| StoreError::Shared(directory.0.clone(), error))?;
         table.enable_writes().map_err(|error| failed("opened", error))?;
 
         let next = contents.next;

@@ -16,10 +16,10 @@
 
 use std::fs::File;
 use std::io::{Error, ErrorKind, Result};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::sync::{Mutex, PoisonError};
 
-use crate::storage::directory::Directory;
+use crate::storage::directory::{Directory, FILE_MODE};
 use crate::storage::table::checksum;
 
 /// The size of the number and its checksum.
@@ -58,7 +58,7 @@ impl Watermark {
         let path = directory.watermark();
         let is_new = !path.try_exists()?;
         let written_path = if is_new { path.with_added_extension("new") } else { path.clone() };
-        let file = File::options().write(true).create(is_new).truncate(is_new).open(&written_path)?;
+        let file = File::options().write(true).create(is_new).truncate(is_new).mode(FILE_MODE).open(&written_path)?;
         write(&file, durable_end)?;
         file.sync_data()?;
         if is_new {
