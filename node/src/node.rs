@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hearsay_core::links::limits::{idle_timeout_ms, keep_alive_ms};
-use hearsay_core::{ConfigError, Planted, Replica};
+use hearsay_core::{ConfigError, Outdated, Planted, Replica};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::timeout;
 
@@ -81,6 +81,9 @@ pub enum NodeError {
     /// Another process with this node's identity is serving the cluster.
     #[error("peers reject this node, so no other node would see the writes that it acknowledges: {0}")]
     Contested(String),
+    /// The store is older than the tombstones that a peer has removed.
+    #[error(transparent)]
+    Outdated(Outdated),
     /// The node cannot listen on its address.
     #[error("cannot listen on {0}: {1}")]
     Listen(SocketAddr, std::io::Error),
@@ -187,6 +190,7 @@ pub(crate) async fn run_with(
         Ok(_) => b"the node is shutting down",
         Err(DriverError::Disk(_)) => b"the node's disk failed",
         Err(DriverError::Contested(_)) => b"another process has this node's identity",
+        Err(DriverError::Outdated(_)) => b"the node's data is outdated",
     };
     if result.is_ok() {
         announce_shutdown(&context).await;
@@ -198,6 +202,7 @@ pub(crate) async fn run_with(
         Ok(requests) => Err(NodeError::Unanswered { requests, within: drain_timeout }),
         Err(DriverError::Disk(error)) => Err(NodeError::Commit(error)),
         Err(DriverError::Contested(reason)) => Err(NodeError::Contested(reason)),
+        Err(DriverError::Outdated(outdated)) => Err(NodeError::Outdated(outdated)),
     }
 }
 

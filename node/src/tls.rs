@@ -23,10 +23,12 @@ use crate::names::{self, Subject};
 /// The ALPN identifier of the protocol between a client and a node.
 pub const ALPN_CLIENT: &[u8] = b"hearsay-client/1";
 /// The ALPN identifier of the protocol between nodes.
-pub const ALPN_PEER: &[u8] = b"hearsay-peer/2";
+pub const ALPN_PEER: &[u8] = b"hearsay-peer/3";
+/// The ALPN identifier of the previous version, which lacks the messages about clock skew and expired tombstones.
+pub(crate) const ALPN_PEER_2: &[u8] = b"hearsay-peer/2";
 /// The identifiers that a node offers to its peers, in order of preference. It negotiates the unsupported version only
 /// to tell that peer why it is refused.
-pub(crate) const PEER_OFFERS: [&[u8]; 2] = [ALPN_PEER, b"hearsay-peer/1"];
+pub(crate) const PEER_OFFERS: [&[u8]; 3] = [ALPN_PEER, ALPN_PEER_2, b"hearsay-peer/1"];
 
 /// An invalid certificate or key.
 #[derive(Debug, thiserror::Error)]

@@ -134,3 +134,27 @@ async fn members_that_joined_later_find_each_other_at_new_addresses() {
     let moved = cluster.connect_at(&endpoint, 3, (cluster.address(3).ip(), 7003).into()).await;
     cluster.until(&moved, "linked to all peers again", is_linked).await;
 }
+
+#[tokio::test]
+async fn a_node_that_outlives_a_tombstone_exits_until_it_is_rebuilt() {
+    let mut cluster = Cluster::new(3, "{ tombstone_grace_ms: 2000 }");
+    let (endpoint, connections) = cluster.serve().await;
+    write(&connections[0], "deleted", Level::All).await;
+    write(&connections[0], "kept", Level::All).await;
+    cluster.kill(3);
+    let delete = ClientRequest::Delete { key: Key("deleted".into()), level: Level::Quorum };
+    assert!(matches!(connections[0].request(&delete, TIMEOUT).await.unwrap(), ClientResponse::Written { .. }));
+    for connection in &connections[..2] {
+        cluster.until(connection, "the tombstone is removed", |report| report.keys == 1).await;
+    }
+
+    cluster.start(3);
+    assert_eq!(cluster.wait_async(3).await.code(), Some(1));
+    assert!(cluster.log(3).contains("move its data directory away"), "{}", cluster.log(3));
+    assert_eq!(get(&connections[0], "deleted", Level::Quorum).await, None);
+
+    fs::rename(cluster.path("data-n3"), cluster.path("outdated")).unwrap();
+    cluster.start(3);
+    let rebuilt = cluster.connect(&endpoint, 3).await;
+    assert_eq!(cluster.until(&rebuilt, "ready with all links", is_healthy).await.keys, 1);
+}

@@ -142,7 +142,7 @@ impl Cluster {
                     key: configurations.join(format!("{name}.key")),
                 },
                 members: known.map(|&node| (Member(node), configured(node))).collect(),
-                settings: hearsay_core::ClusterConfig { members: initial_members, ..plan.cluster.clone() },
+                settings: hearsay_core::ClusterConfig { members: initial_members, ..plan.cluster.clone() }.unattended(),
                 clock_correction: clock_files.get(&node).cloned(),
                 log: "info".to_owned(),
                 zones: zones

@@ -99,12 +99,15 @@ pub use common::key_range::{KeyBound, KeyRange};
 pub use common::types::{Key, NodeId, Now, Time, Value, Version, WallTime};
 pub use config::settings::{Setting, SettingDefault, SettingValues};
 pub use config::zones::ZoneReplication;
-pub use config::{ClusterConfig, ConfigError, Conflict, Detection, Hints, ReadRepair, Reconciliation, SETTINGS};
+pub use config::{
+    ClusterConfig, ConfigError, Conflict, Detection, Hints, ReadRepair, Reconciliation, SETTINGS, TombstoneExpiry,
+};
 pub use membership::links;
 pub use membership::links::addresses::PeerAddresses;
 #[cfg(feature = "planted-bugs")]
 pub use planted::Bug;
 pub use planted::Planted;
+pub use repair::expiry::Outdated;
 pub use repair::merkle_exchange as anti_entropy;
 pub use replica::cluster::Cluster;
 pub use replica::{Joining, Replica};
@@ -136,7 +139,8 @@ pub mod dissemination {
 /// The messages that nodes send to each other.
 pub mod message {
     pub use crate::api::peer::{
-        OperationId, RatelessReply, RatelessRequest, ReadAnswer, RingMessage, ScanAnswer, SyncMessage,
+        ExpiryMessage, NewerVersion, OperationId, RatelessReply, RatelessRequest, ReadAnswer, RingMessage, ScanAnswer,
+        SyncMessage,
     };
 }
 

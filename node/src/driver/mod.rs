@@ -15,6 +15,7 @@
 //! - All link changes happen here, in order with the messages that arrive on those links.
 //! - A process exits if its peers reject it because another process with its identity responds. The
 //!   cluster would never see the writes that it acknowledged.
+//! - A process exits if its store is older than the tombstones that a peer has removed.
 //! - When asked to stop, the driver rejects new requests and answers the accepted ones, subject to
 //!   a timeout.
 
@@ -27,8 +28,8 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use hearsay_core::{
-    ClientError, ClientErrorKind, ClientResponse, Event, Input, Link, Output, Replica, RequestId, Send, SentTraffic,
-    Time, codec, planted,
+    ClientError, ClientErrorKind, ClientResponse, Event, Input, Link, Outdated, Output, Replica, RequestId, Send,
+    SentTraffic, Time, codec, planted,
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep_until;
@@ -38,6 +39,7 @@ use crate::driver::clock::Clock;
 use crate::driver::release::ReleaseQueue;
 use crate::storage::commit::Committer;
 use crate::storage::store::StoreError;
+use crate::tls;
 use crate::transport::frames::LENGTH_BYTES;
 use crate::transport::links::{Links, Offer, Verdict};
 use crate::transport::requests::Responder;
@@ -89,6 +91,8 @@ pub(crate) enum DriverError {
     Disk(StoreError),
     /// A peer reports, with this message, that another process with this identity is connected.
     Contested(String),
+    /// The store could bring deleted keys back.
+    Outdated(Outdated),
 }
 
 impl From<StoreError> for DriverError {
@@ -132,7 +136,7 @@ impl Driver {
     /// flight. Returns the number of requests that were still unanswered at the drain timeout.
     ///
     /// # Errors
-    /// Returns an error if a commit fails or another process has this node's identity.
+    /// Returns an error if a commit fails, another process has this node's identity, or the store is outdated.
     pub(crate) async fn run(
         mut self,
         boot_output: Output,
@@ -150,6 +154,10 @@ impl Driver {
         self.apply_output(boot_output);
         loop {
             self.committer.submit();
+            if let Some(outdated) = self.replica.outdated() {
+                self.committer.finish()?;
+                return Err(DriverError::Outdated(outdated));
+            }
             self.release();
 
             if !stopping && self.replica.has_left() {
@@ -296,9 +304,13 @@ impl Driver {
     /// Decides whether a connection becomes a link, and sends the decision to its task.
     fn decide_offer(&mut self, offer: Offer<quinn::Connection>, verdict: oneshot::Sender<Verdict<quinn::Connection>>) {
         let Offer { peer, incarnation, .. } = offer;
+        let has_version_2 = tls::remote_identity(&offer.connection).is_some_and(|(_, alpn)| alpn == tls::ALPN_PEER_2);
         let (decision, changes) = self.links.offer(offer);
         if matches!(decision, Verdict::Link(..)) {
             self.replica.on_hello(peer, incarnation);
+            if has_version_2 {
+                self.replica.limit_to_version_2(peer);
+            }
         }
         self.report_link_changes(changes);
         // The connection's task has already ended and will not report the loss.

@@ -205,7 +205,7 @@ struct OutdatedPeer(NodeId);
 
 fn check_version(connection: &Connection, peer: NodeId) -> Result<(), OutdatedPeer> {
     match tls::remote_identity(connection) {
-        Some((_, alpn)) if alpn == tls::ALPN_PEER => Ok(()),
+        Some((_, alpn)) if alpn == tls::ALPN_PEER || alpn == tls::ALPN_PEER_2 => Ok(()),
         _ => Err(OutdatedPeer(peer)),
     }
 }

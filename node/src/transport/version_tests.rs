@@ -83,7 +83,7 @@ async fn connect(versions: &[&[u8]], dialer: NodeId) -> (quinn::Connection, mpsc
 }
 
 /// Connects the two nodes and sends the same messages in both directions.
-async fn exchange(dialer: NodeId) {
+async fn exchange(dialer: NodeId, versions: &[&[u8]]) {
     let ping = PeerMessage::Dissemination(DisseminationMessage::Proximity(ProximityMessage::Ping(9)));
     let report = PeerMessage::Retirement(RetirementReport { progress: Vec::new(), now: 9, is_reply: false });
     let queues = Arc::new(LANES.map(LaneQueue::new));
@@ -93,8 +93,8 @@ async fn exchange(dialer: NodeId) {
     queues[2].push(&codec::encode(&report)).unwrap();
 
     let link = LinkId::for_test(1);
-    let (connection, mut arrivals) = connect(&tls::PEER_OFFERS, dialer).await;
-    assert_eq!(tls::remote_identity(&connection).unwrap().1, tls::ALPN_PEER);
+    let (connection, mut arrivals) = connect(versions, dialer).await;
+    assert_eq!(tls::remote_identity(&connection).unwrap().1, versions[0]);
 
     // Dropping a stream would end the link.
     let mut writers = Vec::new();
@@ -126,7 +126,9 @@ async fn exchange(dialer: NodeId) {
 #[tokio::test]
 async fn a_link_keeps_its_bytes() {
     for dialer in [NodeId(1), NodeId(2)] {
-        tokio::time::timeout(Duration::from_secs(60), exchange(dialer)).await.expect("all frames arrive");
+        for versions in [&tls::PEER_OFFERS[..], &tls::PEER_OFFERS[1..]] {
+            tokio::time::timeout(Duration::from_secs(60), exchange(dialer, versions)).await.expect("all frames arrive");
+        }
     }
 }
 

@@ -279,6 +279,10 @@ fn describe_message(peer_message: &PeerMessage) -> String {
         PeerMessage::Metadata(message) => format!("metadata: {message:?}"),
         PeerMessage::InView { view, message: inner } => format!("{} (in view {:x})", describe_message(inner), view.0),
         PeerMessage::Answer { message, .. } => describe_message(message),
+        PeerMessage::WriteSuperseded { operation, newer } => {
+            format!("operation {:x} is superseded (stamp {})", operation.0, newer.stamp.0)
+        }
+        PeerMessage::Expiry(message) => format!("expiry: {message:?}"),
         PeerMessage::Swim(message) => format!("swim: {message:?}"),
         PeerMessage::Recovery(message) => format!("recovery: {message:?}"),
         PeerMessage::Retirement(report) => format!("retirement: {report:?}"),

@@ -391,6 +391,7 @@ impl Trace {
             | PeerMessage::Metadata(_)
             | PeerMessage::Recovery(_)
             | PeerMessage::Swim(_)
+            | PeerMessage::Expiry(_)
             | PeerMessage::Ring(_) => Vec::new(),
             PeerMessage::InView { message, .. } | PeerMessage::Answer { message, .. } => {
                 self.traced_parts(from, to, message)
@@ -409,7 +410,9 @@ impl Trace {
                 self.operations.insert((from, *operation));
                 vec![Say::Read(*operation, key.clone(), *digest_only)]
             }
-            PeerMessage::WriteAck { operation } if self.operations.contains(&(to, *operation)) => {
+            PeerMessage::WriteAck { operation } | PeerMessage::WriteSuperseded { operation, .. }
+                if self.operations.contains(&(to, *operation)) =>
+            {
                 vec![Say::Ack(*operation)]
             }
             PeerMessage::ReadReply { operation, answer } if self.operations.contains(&(to, *operation)) => {
@@ -432,6 +435,7 @@ impl Trace {
             | PeerMessage::ScanReply { .. }
             | PeerMessage::Read { .. }
             | PeerMessage::WriteAck { .. }
+            | PeerMessage::WriteSuperseded { .. }
             | PeerMessage::ReadReply { .. } => Vec::new(),
             PeerMessage::Sync(message) => self.traced_sync_parts(message),
             // Messages about causal containers are not traced.

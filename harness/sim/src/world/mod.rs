@@ -145,7 +145,7 @@ impl World {
         settings: Settings,
         watch: Watch,
     ) -> Result<World, ConfigError> {
-        let cluster = Cluster::new(config.clone())?;
+        let cluster = Cluster::new(config.clone().unattended())?;
         let mut members = config.members.clone();
         members.sort_unstable();
         if members.iter().zip(1..).any(|(member, number)| member.0 != number) {

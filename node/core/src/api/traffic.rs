@@ -83,7 +83,7 @@ impl PeerMessage {
         match self {
             PeerMessage::Heartbeat | PeerMessage::Swim(_) => MessageKind::Heartbeat,
             PeerMessage::Write { .. } | PeerMessage::StandInWrite { .. } => MessageKind::Write,
-            PeerMessage::WriteAck { .. } => MessageKind::WriteAck,
+            PeerMessage::WriteAck { .. } | PeerMessage::WriteSuperseded { .. } => MessageKind::WriteAck,
             PeerMessage::Read { digest_only, .. } | PeerMessage::StandInRead { digest_only, .. } => read(*digest_only),
             PeerMessage::ReadReply { answer: ReadAnswer::Digest(_), .. } => MessageKind::DigestReply,
             PeerMessage::ReadReply { .. } => MessageKind::ReadReply,
@@ -108,7 +108,7 @@ impl PeerMessage {
             },
             PeerMessage::Dissemination(_) => MessageKind::Dissemination,
             PeerMessage::Metadata(_) => MessageKind::Metadata,
-            PeerMessage::Ring(_) | PeerMessage::Recovery(_) => MessageKind::Ring,
+            PeerMessage::Ring(_) | PeerMessage::Recovery(_) | PeerMessage::Expiry(_) => MessageKind::Ring,
             PeerMessage::InView { message, .. } | PeerMessage::Answer { message, .. } => message.kind(),
             PeerMessage::Retirement(_) => MessageKind::Exchange,
         }

@@ -70,6 +70,10 @@ counters! {
     writes_applied,
     /// Versions ignored because an equal or newer version was stored.
     writes_stale,
+    /// Writes that got a later timestamp than the wall clock, in order to follow a stored version.
+    writes_reordered,
+    /// Writes that failed because a wrong clock ordered them before a stored version.
+    writes_misordered,
     /// Expired tombstones that were discarded because their key was absent.
     tombstones_refused,
     /// Tombstones removed after their grace period.

@@ -48,6 +48,14 @@ impl Time {
 #[serde(transparent)]
 pub struct WallTime(pub u64);
 
+impl WallTime {
+    /// Returns whether this time is later than `other` by more than a microsecond. A smaller difference can come from
+    /// timestamps that were raised only to make them distinct.
+    pub(crate) fn is_ahead_of(self, other: WallTime) -> bool {
+        self.0.saturating_sub(other.0) > 1_000
+    }
+}
+
 /// Both clocks at the moment of an input.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Now {

@@ -56,6 +56,20 @@ pub enum Detection {
     Swim,
 }
 
+/// The condition, besides its age, under which a tombstone is removed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum TombstoneExpiry {
+    /// Like `Repaired`, but the cluster gives up on a node that has been absent for the grace period. A node whose
+    /// store is older than a removed tombstone refuses to serve.
+    #[default]
+    Guarded,
+    /// Every other replica has been repaired since the tombstone expired.
+    Repaired,
+    /// No further condition. A replica that has missed the delete brings the key back.
+    Timed,
+}
+
 /// The method by which anti-entropy finds the keys on which two replicas differ.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

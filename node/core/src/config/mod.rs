@@ -17,7 +17,7 @@ pub(crate) mod zones;
 use alloc::collections::BTreeSet;
 use alloc::format;
 
-pub use self::choices::{Conflict, Detection, Hints, ReadRepair, Reconciliation};
+pub use self::choices::{Conflict, Detection, Hints, ReadRepair, Reconciliation, TombstoneExpiry};
 use self::dissemination::{MembershipKind, validate_near_neighbors};
 pub use self::table::{ClusterConfig, SETTINGS};
 use crate::common::types::NodeId;
@@ -77,6 +77,16 @@ impl ClusterConfig {
     /// Returns whether the nodes store hints or fallback writes for other nodes.
     pub fn stores_hints(&self) -> bool {
         self.sloppy || self.hints != Hints::None
+    }
+
+    /// Returns the configuration for a cluster without an operator, such as that of a test. No node of such a cluster
+    /// stops in order to be rebuilt, so tombstones wait for an absent replica without a limit.
+    #[must_use]
+    pub fn unattended(mut self) -> ClusterConfig {
+        if self.tombstone_expiry == TombstoneExpiry::Guarded {
+            self.tombstone_expiry = TombstoneExpiry::Repaired;
+        }
+        self
     }
 
     /// Returns the configuration that all nodes must share. The settings in which they may differ

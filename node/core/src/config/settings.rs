@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::value::{Error, StrDeserializer};
 
 use super::dissemination::DisseminationConfig;
-use super::{ClusterConfig, ConfigError, Conflict, Detection, Hints, ReadRepair, Reconciliation};
+use super::{ClusterConfig, ConfigError, Conflict, Detection, Hints, ReadRepair, Reconciliation, TombstoneExpiry};
 use crate::common::types::NodeId;
 
 /// One field of [`ClusterConfig`].
@@ -166,7 +166,7 @@ macro_rules! words {
 }
 
 numbers!(u8, u16, u32, u64);
-words!(Conflict, Detection, Hints, ReadRepair, Reconciliation);
+words!(Conflict, Detection, Hints, ReadRepair, Reconciliation, TombstoneExpiry);
 
 impl SettingType for bool {
     fn parse(text: &str) -> Option<bool> {

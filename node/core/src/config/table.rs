@@ -10,7 +10,7 @@ use super::dissemination::DisseminationConfig;
 use super::settings::SettingDefault::{Derived, Unset, Value};
 use super::settings::SettingValues::{self, Boolean, Dissemination, Integer, Members, Milliseconds, Word};
 use super::settings::{Setting, SettingType, is_default, is_true, settings};
-use super::{Conflict, Detection, Hints, ReadRepair, Reconciliation};
+use super::{Conflict, Detection, Hints, ReadRepair, Reconciliation, TombstoneExpiry};
 use crate::common::types::NodeId;
 
 const ANY_MS: SettingValues = Milliseconds(0, u64::MAX);
@@ -86,7 +86,7 @@ settings! {
     merkle_bytes_per_s: u64 = Value("0"), Integer(0, u64::MAX),
         campaign "merkle_bytes_per_s" = Value("0"), campaign_values: Some(Integer(0, 1_000_000_000_000));
 
-    /// The age on the wall clock at which the tombstone of a deleted key is removed. It must be at
+    /// The age on the wall clock at which the tombstone of a deleted key expires. It must be at
     /// least the request timeout. The default is 10 days.
     tombstone_grace_ms: u64 = Value("864000000"), POSITIVE_MS,
         campaign "tombstone_grace" = Value("10d"), campaign_values: Some(UP_TO_A_YEAR);
@@ -177,6 +177,20 @@ settings! {
     #[serde(skip_serializing_if = "is_default_retention")]
     broadcast_retention_kib: u32 = Value("4096"), Integer(1, 65_536),
         campaign "broadcast_retention_kib" = Value("4096"), is_option: true, may_differ: true;
+
+    /// When an expired tombstone is removed: at once (`timed`), which lets deleted keys return, or after a
+    /// repair of all other replicas (`repaired`). `guarded` also gives up on one node that has been absent
+    /// for the grace period, and stops a node whose data is older than a removed tombstone. A campaign has
+    /// no operator who could rebuild that node, so it treats `guarded` as `repaired`.
+    #[serde(skip_serializing_if = "is_default")]
+    tombstone_expiry: TombstoneExpiry = Value("guarded"), Word(&["guarded", "repaired", "timed"]),
+        campaign "tombstone_expiry" = Value("guarded"), may_differ: true;
+
+    /// With `lww`, whether a write gets a later timestamp or fails if a wrong clock would order it
+    /// before an earlier write.
+    #[serde(skip_serializing_if = "is_true")]
+    skew_protection: bool = Value("true"), Boolean,
+        campaign "skew_protection" = Value("true"), may_differ: true;
 }
 
 fn is_default_retention(kib: &u32) -> bool {

@@ -80,7 +80,11 @@ pub(super) fn send_answer<P: Policy>(
     key: Option<&Key>,
     answer: DataMessage<P>,
 ) {
-    let mut message = P::message(id, answer);
+    send_with_vector(cx, to, key, P::message(id, answer));
+}
+
+/// Works like [`send_answer`] for an answer that only one policy has.
+pub(super) fn send_with_vector(cx: &mut Context<'_>, to: NodeId, key: Option<&Key>, mut message: PeerMessage) {
     if !planted!(cx.node.planted, ForgottenAckCounts) {
         let ring = cx.membership.ring();
         // The coordinator notices a new process of a replica itself, so it needs no entry of its own.

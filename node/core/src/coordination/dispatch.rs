@@ -70,6 +70,7 @@ impl Coordinator {
                 serve_write::<Register>(cx, from, operation, None, key, version, self.in_flight());
             }
             PeerMessage::WriteAck { operation } => self.on_write_ack::<Register>(cx, from, operation),
+            PeerMessage::WriteSuperseded { operation, newer } => self.on_write_superseded(cx, from, operation, newer),
             PeerMessage::Read { operation, key, digest_only } => {
                 serve_read::<Register>(cx, from, operation, None, &key, digest_only);
             }
@@ -98,6 +99,7 @@ impl Coordinator {
             | PeerMessage::Answer { .. }
             | PeerMessage::Recovery(_)
             | PeerMessage::Swim(_)
+            | PeerMessage::Expiry(_)
             | PeerMessage::Ring(_) => unreachable!("the replica routes these messages to other layers"),
         }
     }

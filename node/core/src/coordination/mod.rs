@@ -6,7 +6,7 @@
 //! | `context` | The lower layers that coordination borrows |
 //! | `admission` | The checks before anything is sent |
 //! | `read` | Digest reads, read repair and speculative retry |
-//! | `write` | Quorum writes, forwarding and proxy actors |
+//! | `write` | Quorum writes, their order, forwarding and proxy actors |
 //! | `scan` | Quorum reads of key ranges |
 //! | `fallback` | The choice of fallback replicas for sloppy quorums |
 //! | `zone_quorum` | The levels that count replicas by zone |
@@ -56,6 +56,7 @@ use self::read::latency::Latencies;
 use self::scan::ScanState;
 use self::write::deferred::DeferredWrite;
 use self::write::forwarding::answer_forwarded;
+use self::write::order::Floors;
 use self::write::proxy_actors::ProxyActors;
 use self::write::{Unacknowledged, WriteState};
 use crate::api::client::ClientResponse;
@@ -165,6 +166,7 @@ pub(crate) struct Coordinator {
     latencies: Latencies,
     /// The newest timestamp that this coordinator has assigned to a write.
     pub(crate) last_stamp: WallTime,
+    floors: Floors,
     /// Records and bytes that read repairs have sent to each replica, to this node included.
     repaired: NodeMap<(u64, u64)>,
     /// The random number generator that orders the replicas of a read.
@@ -183,6 +185,7 @@ impl Coordinator {
             mismatches: Mismatches::default(),
             latencies: Latencies::default(),
             last_stamp: WallTime(0),
+            floors: Floors::default(),
             repaired: NodeMap::new(),
             read_order: Box::new(read_order),
             #[cfg(feature = "planted-bugs")]

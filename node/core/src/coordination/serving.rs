@@ -9,10 +9,10 @@
 use alloc::vec::Vec;
 
 use super::context::Context;
-use super::crash_vectors::send_answer;
+use super::crash_vectors::{send_answer, send_with_vector};
 use super::policy::{DataMessage, Policy, send_data};
 use crate::api::client::{ClientResponse, LocalEntry};
-use crate::api::peer::{OperationId, ReadAnswer, ScanAnswer};
+use crate::api::peer::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
 use crate::common::coverage::CoverageProbe;
 use crate::common::hash::first_bytes;
 use crate::common::key_range::KeyRange;
@@ -41,6 +41,7 @@ pub(super) fn serve_write<P: Policy>(
     update: P::Update,
     in_flight: usize,
 ) {
+    let mut newer = None;
     let should_ack = if let Some(owner) = owner {
         if !can_be_fallback_for(cx, owner, &key) || !P::is_valid_update(&update, cx, &key) {
             return cx.node.counters.note_invalid();
@@ -54,17 +55,23 @@ pub(super) fn serve_write<P: Policy>(
             return;
         }
 
+        newer = P::newer_version(cx, &key, &update);
         let is_dropped = planted!(cx.node.planted, DroppedButAcknowledged) && in_flight >= 4;
         if !is_dropped && !P::apply(cx, key.clone(), update) {
             return cx.node.counters.note_invalid();
         }
-        // Acknowledge even an outdated write. The newer state is durable before this output is
-        // released.
+        // Answer even an outdated write. The newer state is durable before this output is released.
         may_acknowledge(cx, &key)
     };
 
-    if should_ack {
-        send_answer::<P>(cx, from, id, Some(&key), DataMessage::WriteAck);
+    if !should_ack {
+        return;
+    }
+    match newer {
+        Some(newer) if cx.node.config.skew_protection && cx.membership.has_version_3(from) => {
+            send_with_vector(cx, from, Some(&key), PeerMessage::WriteSuperseded { operation: id, newer });
+        }
+        _ => send_answer::<P>(cx, from, id, Some(&key), DataMessage::WriteAck),
     }
 }
 

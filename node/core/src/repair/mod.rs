@@ -9,8 +9,9 @@
 //! | [`retirement`] | Removes former actors from the clocks under `dcc` |
 //! | [`lost_copies`] | Replaces the copies of sloppy writes after a lost disk |
 //! | [`on_demand`] | Runs the repairs that clients request |
+//! | [`expiry`] | Decides when expired tombstones are removed under `lww`, and keeps outdated stores out |
 //!
-//! [`Repair`] owns the state of the last six modules. Hinted handoff has its own type, because
+//! [`Repair`] owns the state of the last seven modules. Hinted handoff has its own type, because
 //! the coordination layer borrows it.
 //!
 //! The cluster's conflict policy is either `lww` (last write wins) or `dcc` (dotted causal
@@ -18,6 +19,7 @@
 //! a peer. A *view* is one version of the member list.
 
 mod deletes;
+pub(crate) mod expiry;
 pub(crate) mod handoff;
 mod lost_copies;
 pub mod merkle_exchange;
@@ -31,12 +33,13 @@ use alloc::format;
 use alloc::vec::Vec;
 
 use self::deletes::may_lack_deletes;
+use self::expiry::Expiry;
 use self::lost_copies::LostCopies;
 use self::merkle_exchange::{AntiEntropy, RatelessCounters, SyncCounters};
 use self::on_demand::RepairRequest;
 use self::vector_exchange::VectorExchange;
 use crate::api::io::{Event, Link};
-use crate::api::peer::SyncMessage;
+use crate::api::peer::{ExpiryMessage, PeerMessage, SyncMessage};
 use crate::common::rng::sub_stream;
 use crate::common::types::{NodeId, Time};
 use crate::config::{ClusterConfig, Conflict};
@@ -65,6 +68,7 @@ pub(crate) struct Repair {
     /// The clients' repair requests that are in progress.
     requests: Vec<RepairRequest>,
     lost_copies: Box<LostCopies>,
+    pub(crate) expiry: Expiry,
 }
 
 /// Calls a method of the Merkle exchange with the store of the cluster's conflict policy, and then
@@ -82,14 +86,14 @@ macro_rules! drive_merkle {
 }
 
 impl Repair {
-    pub(crate) fn new(cx: &NodeContext, topology: &Topology, seed: &[u8; 32]) -> Repair {
+    pub(crate) fn new(cx: &NodeContext, topology: &Topology, expiry: Expiry, seed: &[u8; 32]) -> Repair {
         let config = &cx.config;
         let rng = sub_stream(seed, "sync");
         let merkle =
             AntiEntropy::new(topology.held(), cx.identity, config.merkle_interval_ms, cx.incarnation, rng, cx.now.time)
                 .with_limits(config.merkle_fan_out, config.merkle_bytes_per_s);
         let vector = (config.conflict == Conflict::Dcc).then(|| Box::new(VectorExchange::new(cx.incarnation)));
-        Repair { merkle, vector, requests: Vec::new(), lost_copies: Box::default() }
+        Repair { merkle, vector, requests: Vec::new(), lost_copies: Box::default(), expiry }
     }
 
     /// Returns the time at which [`Repair::on_deadline`] is due.
@@ -147,6 +151,7 @@ impl Repair {
 
     /// Handles a link that came up or went down. A node that is catching up uses a new link at once.
     pub(crate) fn on_link(&mut self, cx: &mut Context<'_>, peer: NodeId, state: Link) {
+        self.expiry.on_link(cx, peer, state);
         if state == Link::Up
             && let Some(vector) = self.vector.as_mut()
         {
@@ -159,6 +164,18 @@ impl Repair {
             self.abandon(cx.node.now.time, peer);
         }
         self.process_finished_sessions(cx);
+    }
+
+    /// Continues the removal of expired tombstones.
+    pub(crate) fn expire_tombstones(&mut self, cx: &mut Context<'_>) {
+        for peer in self.expiry.on_sweep(cx) {
+            self.request_fresh_session(cx, peer);
+        }
+    }
+
+    /// Handles a message about tombstones. Returns the messages that have waited for the admission of its sender.
+    pub(crate) fn on_expiry(&mut self, cx: &mut Context<'_>, from: NodeId, message: ExpiryMessage) -> Vec<PeerMessage> {
+        self.expiry.on_message(cx, from, message)
     }
 
     /// Starts the Merkle sessions that are due, and ends those that have timed out.
@@ -182,6 +199,7 @@ impl Repair {
             vector.exchanges.on_ring();
             vector.retirement.on_view_change(|node| topology.is_member(node));
         }
+        self.expiry.on_view_change();
         self.merkle.on_ring(cx.now.time, topology.held(), cx.identity);
     }
 
@@ -220,6 +238,7 @@ impl Repair {
                     again.extend(vector.retirement.on_compared(cx, report.peer));
                 }
                 self.lost_copies.on_compared(report.peer);
+                self.expiry.on_compared(cx, report.peer);
                 self.note_repaired(cx, &report);
             }
         }

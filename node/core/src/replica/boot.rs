@@ -25,6 +25,7 @@ use crate::membership::view_change::view_fingerprint;
 use crate::planted;
 use crate::planted::Planted;
 use crate::repair::Repair;
+use crate::repair::expiry::Expiry;
 use crate::repair::handoff::HintedHandoff;
 use crate::ring::topology::{MemberMap, Phase, RingMember, Topology, View, merge_members, unknown_predecessor};
 use crate::storage::batch::RecoveredState;
@@ -115,9 +116,10 @@ impl Replica {
             node.output.events.push(Event::Warning(message.into()));
         }
 
+        let expiry = Expiry::new(&mut node, content.receipts, content.identity.map(|_| storage.lww().newest_stamp()));
         let mut replica = Replica {
             gossip: Gossip::default(),
-            repair: Repair::new(&node, &topology, &seed),
+            repair: Repair::new(&node, &topology, expiry, &seed),
             membership: Membership::new(&node, topology, cluster.fingerprint, content.identity.is_none(), caught_up),
             handoff: HintedHandoff::new(hints),
             node,

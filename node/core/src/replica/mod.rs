@@ -52,6 +52,7 @@ use crate::gossip::Gossip;
 use crate::membership::Membership;
 use crate::planted::Planted;
 use crate::repair::Repair;
+use crate::repair::expiry::Outdated;
 use crate::repair::handoff::HintedHandoff;
 use crate::storage::Storage;
 use crate::{coordination, gossip, repair};
@@ -102,6 +103,9 @@ impl Replica {
 
     /// Returns the time at which [`Input::Deadline`] is due.
     pub fn next_deadline(&self) -> Option<Time> {
+        if self.outdated().is_some() {
+            return None;
+        }
         Time::earlier(Time::earlier(self.node.timers.next(), self.repair.next_deadline()), self.gossip.next_deadline())
     }
 
@@ -109,6 +113,11 @@ impl Replica {
     /// exit.
     pub fn has_left(&self) -> bool {
         self.membership.has_left(&self.node) && !self.is_handing_over()
+    }
+
+    /// Returns the reason why this node serves nothing until an operator has rebuilt it. Its process should exit.
+    pub fn outdated(&self) -> Option<Outdated> {
+        self.repair.expiry.outdated(self.node.identity)
     }
 
     /// Names members that joined after the initial ones. The node contacts them until it has

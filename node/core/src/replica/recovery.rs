@@ -14,6 +14,12 @@ impl Replica {
     /// Names the process at the other end of a new link. A driver calls this before it reports that the link is up.
     pub fn on_hello(&mut self, peer: NodeId, incarnation: u64) {
         self.membership.on_hello(peer, incarnation);
+        self.repair.expiry.on_hello(peer);
+    }
+
+    /// Reports that the process of the last [`Replica::on_hello`] has only version 2 of the peer protocol.
+    pub fn limit_to_version_2(&mut self, peer: NodeId) {
+        self.membership.limit_to_version_2(peer);
     }
 
     /// Handles the epoch of a peer. A joining peer may know no more about the cluster than this node.

@@ -3,6 +3,7 @@
 //! A *hint* is a write that a node stores for an unreachable replica.
 
 use alloc::format;
+use alloc::string::ToString;
 use alloc::vec::Vec;
 
 use super::Replica;
@@ -29,6 +30,13 @@ const BACKLOG_PAUSE_MS: u64 = 20;
 impl Replica {
     pub(super) fn take_input(&mut self, now: Now, input: Input) {
         self.node.now = now;
+        if let Some(outdated) = self.outdated() {
+            if let Input::Client { request_id, .. } = input {
+                let error = self.node.counters.error(ClientErrorKind::Unavailable, outdated.to_string());
+                self.node.reply(request_id, ClientResponse::Failed(error));
+            }
+            return;
+        }
         match input {
             Input::Peer { from, message } => self.on_peer(from, message),
             Input::Client { request_id, request } => self.on_client(request_id, request),
@@ -123,6 +131,15 @@ impl Replica {
     }
 
     fn on_peer(&mut self, from: NodeId, message: PeerMessage) {
+        // A former member hands over its data only as hints, which expire before the tombstones do. An emptied
+        // node may have to learn the members before it can answer the check.
+        if self.repair.expiry.is_unchecked(from)
+            && self.membership.topology().is_member(from)
+            && !matches!(message, PeerMessage::Expiry(_) | PeerMessage::Ring(_))
+        {
+            return self.repair.expiry.hold(from, message);
+        }
+
         let (view, message) = match message {
             PeerMessage::InView { view, message } => (view, *message),
             message => (View::INITIAL, message),
@@ -204,6 +221,11 @@ impl Replica {
             }
             PeerMessage::Answer { vector, message } => self.on_answer(from, vector, *message),
             PeerMessage::Recovery(message) => self.on_recovery_message(from, message),
+            PeerMessage::Expiry(message) => {
+                for held in self.with_repair(|repair, cx| repair.on_expiry(cx, from, message)) {
+                    self.on_peer(from, held);
+                }
+            }
             PeerMessage::Causal(message) => {
                 self.with_coordinator(|coordinator, cx| coordinator.on_dcc_message(cx, from, message))
             }
@@ -268,6 +290,7 @@ impl Replica {
                 self.node.set_timer(self.node.config.heartbeats_ms().0, Timer::Heartbeat);
             }
             Timer::Sweep => {
+                self.with_repair(Repair::expire_tombstones);
                 let node = &mut self.node;
                 let is_behind =
                     self.storage.lww_mut().sweep(node.now.wall, &mut node.output.durable, &mut node.counters);

@@ -11,6 +11,7 @@
 //! | `m` `caught_up` | fingerprint of the ring (32 bytes) for which this node has compared itself with every other replica |
 //! | `m` `epoch` | under `dcc`, the lowest epoch of new dots, 8 bytes big endian; absent until actors are first retired |
 //! | `m` `late_dots` | under `dcc`, the dots of the values recovered from evicted nodes, postcard; absent if none |
+//! | `m` `receipts` | under `lww`, format byte, then how recent this store is and those of its peers must be (postcard) |
 //! | `g` name | a record of the cluster metadata; both in the encoding of messages |
 //! | `m` `ring` | format byte, then the members of the ring (postcard); absent while they are those of the configuration |
 //! | `d` key bytes | format byte, stamp (8 bytes big endian), tag (0 tombstone, 1 value), value bytes |
@@ -39,6 +40,7 @@ pub(super) const IDENTITY: &[u8] = b"midentity";
 pub(super) const CAUGHT_UP: &[u8] = b"mcaught_up";
 pub(super) const EPOCH: &[u8] = b"mepoch";
 pub(super) const LATE_DOTS: &[u8] = b"mlate_dots";
+pub(super) const RECEIPTS: &[u8] = b"mreceipts";
 pub(super) const RING: &[u8] = b"mring";
 
 pub(crate) fn identity_entry(identity: NodeId) -> (Vec<u8>, Vec<u8>) {

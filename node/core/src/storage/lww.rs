@@ -3,22 +3,24 @@
 //! Invariant: every change of the table is in the `durable` part of the current output. After boot,
 //! only [`LwwStore::merge`], [`LwwStore::sweep`] and ring changes modify the table.
 //!
-//! An incremental sweep removes tombstones after their grace period. An expired tombstone for an
-//! absent key is discarded on arrival. Otherwise, replicas that sweep at different times would pass
-//! it back and forth forever. Acknowledging it is still correct, because no older value can be read
-//! here.
+//! A tombstone *expires* after its grace period. The repair layer sets the expired tombstones aside, and
+//! *releases* them once no replica needs them (see `repair::expiry`). With `tombstone_expiry: timed`, they
+//! need no release. An incremental sweep then removes them.
 //!
-//! Limitation: a replica that misses a delete for longer than the grace period resurrects the old
-//! value.
+//! A tombstone for an absent key is discarded on arrival if it is as old as the removed ones. Otherwise,
+//! replicas that sweep at different times would pass it back and forth forever. Acknowledging it is still
+//! correct, because no older value can be read here.
 
 use alloc::collections::BTreeSet;
 
+use super::arrivals::Arrivals;
 use super::batch::WriteBatch;
 use super::disk_format;
 use super::table::{Table, keeps};
 use crate::common::counters::Counters;
 use crate::common::coverage::CoverageProbe;
 use crate::common::types::{Key, Version, WallTime};
+use crate::config::{ClusterConfig, TombstoneExpiry};
 use crate::planted;
 use crate::ring::Token;
 
@@ -31,20 +33,101 @@ pub(crate) struct LwwStore {
     /// The records. Other modules must modify them only through this store's methods.
     pub(crate) table: Table,
     /// The grace period of tombstones.
-    pub(crate) grace_ns: u64,
+    grace_ns: u64,
+    /// Whether tombstones are removed without a release.
+    is_timed: bool,
     /// The tombstones, oldest first. An entry outlives a tombstone that a ring change has removed.
     tombstones: BTreeSet<(WallTime, Key)>,
+    /// The expired tombstones that were set aside. An entry outlives a tombstone that was replaced.
+    expired: BTreeSet<(WallTime, Key)>,
+    /// Whether the sweep may remove those tombstones.
+    is_released: bool,
+    /// A time after the timestamps of all tombstones that this process has released.
+    released_before: WallTime,
+    /// No stored version has a later timestamp. Most writes have one, and need no further lookup.
+    newest_stamp: WallTime,
+    arrivals: Arrivals,
 }
 
 impl LwwStore {
-    pub(crate) fn new(table: Table, tombstone_grace_ms: u64) -> LwwStore {
-        let unit_ns = if planted!(table.planted(), TombstoneDroppedEarly) { 1 } else { 1_000_000 };
-        LwwStore { table, grace_ns: tombstone_grace_ms.saturating_mul(unit_ns), tombstones: BTreeSet::new() }
+    pub(crate) fn new(table: Table, config: &ClusterConfig) -> LwwStore {
+        let drops_early = planted!(table.planted(), TombstoneDroppedEarly);
+        let unit_ns = if drops_early { 1 } else { 1_000_000 };
+        LwwStore {
+            table,
+            grace_ns: config.tombstone_grace_ms.saturating_mul(unit_ns),
+            is_timed: drops_early || config.tombstone_expiry == TombstoneExpiry::Timed,
+            tombstones: BTreeSet::new(),
+            expired: BTreeSet::new(),
+            is_released: false,
+            released_before: WallTime(0),
+            newest_stamp: WallTime(0),
+            arrivals: Arrivals::new(config.request_timeout_ms),
+        }
+    }
+
+    /// Returns the age beyond which a replica that lacks a key has no use for its tombstone.
+    pub(crate) fn useless_after_ns(&self, wall: WallTime) -> u64 {
+        if self.is_timed { self.grace_ns } else { self.grace_ns.max(wall.0.saturating_sub(self.released_before.0)) }
+    }
+
+    /// Returns a time that no stored timestamp exceeds.
+    pub(crate) fn newest_stamp(&self) -> WallTime {
+        self.newest_stamp
+    }
+
+    /// Returns the stored version of `key` unless it is older than `stamp`.
+    pub(crate) fn version_since(&self, key: &Key, stamp: WallTime) -> Option<&Version> {
+        if stamp > self.newest_stamp {
+            return None;
+        }
+        self.table.get(key).filter(|stored| stored.stamp >= stamp)
+    }
+
+    /// Returns the nanoseconds since the version with this timestamp arrived, if it arrived recently and on time.
+    pub(crate) fn age_ns(&self, stamp: WallTime, wall: WallTime) -> Option<u64> {
+        self.arrivals.age_ns(stamp, wall)
+    }
+
+    /// Returns whether any tombstone will need a release.
+    pub(crate) fn has_tombstones_to_release(&self) -> bool {
+        !self.is_timed && (!self.tombstones.is_empty() || (!self.expired.is_empty() && !self.is_released))
+    }
+
+    /// Returns whether any tombstone has expired and is not released.
+    pub(crate) fn has_expired(&self, wall: WallTime) -> bool {
+        self.newest_set_aside().is_some()
+            || self.tombstones.first().is_some_and(|first| *first < self.oldest_kept(wall))
+    }
+
+    /// Sets the expired tombstones aside for the next release. Those that arrive later are not part of it.
+    pub(crate) fn set_expired_aside(&mut self, wall: WallTime) {
+        let kept = self.tombstones.split_off(&self.oldest_kept(wall));
+        self.expired.extend(core::mem::replace(&mut self.tombstones, kept));
+        self.is_released = false;
+    }
+
+    /// Returns the latest timestamp among the tombstones that wait for their release.
+    pub(crate) fn newest_set_aside(&self) -> Option<WallTime> {
+        if self.is_released { None } else { self.expired.last().map(|(stamp, _)| *stamp) }
+    }
+
+    /// Lets the sweep remove the tombstones that were set aside.
+    pub(crate) fn release(&mut self) {
+        if let Some(newest) = self.newest_set_aside() {
+            self.released_before = self.released_before.max(WallTime(newest.0 + 1));
+        }
+        self.is_released = true;
+    }
+
+    fn oldest_kept(&self, wall: WallTime) -> (WallTime, Key) {
+        (WallTime(wall.0.saturating_sub(self.grace_ns)), Key(Default::default()))
     }
 
     /// Adds a version that is already on the disk.
     pub(crate) fn recover(&mut self, key: Key, version: Version) {
         self.tombstones.extend(version.value.is_none().then(|| (version.stamp, key.clone())));
+        self.newest_stamp = self.newest_stamp.max(version.stamp);
         self.table.merge(key, version);
     }
 
@@ -80,7 +163,7 @@ impl LwwStore {
             "a version for a key outside the owned ranges"
         );
 
-        if stored.is_none() && version.is_expired(wall, self.grace_ns) {
+        if stored.is_none() && version.is_expired(wall, self.useless_after_ns(wall)) {
             counters.tombstones_refused += 1;
             counters.hit(CoverageProbe::TombstoneRefused);
             return false;
@@ -105,6 +188,8 @@ impl LwwStore {
             self.tombstones.remove(&(tombstone.stamp, key.clone()));
         }
         self.tombstones.extend(version.value.is_none().then(|| (version.stamp, key.clone())));
+        self.newest_stamp = self.newest_stamp.max(version.stamp);
+        self.arrivals.record(version.stamp, wall);
         let applied = self.table.merge_at(token, key, version);
         assert!(applied, "the table accepts a newer version");
         counters.writes_applied += 1;
@@ -113,11 +198,18 @@ impl LwwStore {
 
     /// Removes a bounded number of expired tombstones. Returns whether more may have expired.
     pub(crate) fn sweep(&mut self, wall: WallTime, durable: &mut WriteBatch, counters: &mut Counters) -> bool {
-        let oldest_kept = (WallTime(wall.0.saturating_sub(self.grace_ns)), Key(Default::default()));
+        if self.is_timed {
+            self.set_expired_aside(wall);
+            self.release();
+        }
+
         let mut examined = 0;
-        for (_, key) in self.tombstones.extract_if(..oldest_kept, |_| true).take(SWEEP_KEYS) {
+        while self.is_released
+            && examined < SWEEP_KEYS
+            && let Some((stamp, key)) = self.expired.pop_first()
+        {
             examined += 1;
-            if self.table.get(&key).is_some_and(|version| version.is_expired(wall, self.grace_ns)) {
+            if self.table.get(&key) == Some(&Version { stamp, value: None }) {
                 // Deletes are applied after puts, so this also overrides a put in the same output.
                 durable.deletes.push(disk_format::data_key(&key));
                 self.table.remove(&key);
@@ -125,7 +217,7 @@ impl LwwStore {
                 counters.hit(CoverageProbe::TombstoneCollected);
             }
         }
-        if examined > 0 && !self.tombstones.is_empty() {
+        if examined > 0 && !(self.tombstones.is_empty() && self.expired.is_empty()) {
             counters.hit(CoverageProbe::SweepInPieces);
         }
         examined == SWEEP_KEYS
@@ -146,8 +238,12 @@ mod tests {
     const MS: u64 = 1_000_000;
 
     fn store() -> LwwStore {
+        store_with(TombstoneExpiry::Timed)
+    }
+    fn store_with(tombstone_expiry: TombstoneExpiry) -> LwwStore {
         let ring = Ring::new(&[NodeId(1)], 2, 1);
-        LwwStore::new(Table::new(&ring.owned_token_ranges(NodeId(1)), 2), GRACE_MS)
+        let config = ClusterConfig { tombstone_grace_ms: GRACE_MS, tombstone_expiry, ..ClusterConfig::default() };
+        LwwStore::new(Table::new(&ring.owned_token_ranges(NodeId(1)), 2), &config)
     }
     fn key(name: &str) -> Key {
         Key(name.as_bytes().to_vec())
@@ -208,6 +304,24 @@ mod tests {
         assert_eq!(steps, vec![SWEEP_KEYS, 10, 0]);
         assert_eq!(store.table.len(), 2);
         assert_eq!(counters.tombstones_removed, total as u64);
+    }
+
+    #[test]
+    fn a_release_covers_only_the_tombstones_that_were_set_aside() {
+        let mut store = store_with(TombstoneExpiry::Repaired);
+        let mut durable = WriteBatch::default();
+        let mut counters = Counters::default();
+        let wall = WallTime(100 * MS);
+        assert!(store.merge(wall, key("early"), tombstone(50), &mut durable, &mut counters));
+        store.set_expired_aside(wall);
+        assert!(store.merge(wall, key("late"), tombstone(40), &mut durable, &mut counters));
+        store.sweep(wall, &mut durable, &mut counters);
+        assert_eq!(store.table.len(), 2);
+
+        store.release();
+        store.sweep(wall, &mut durable, &mut counters);
+        assert_eq!(durable.deletes, [disk_format::data_key(&key("early"))]);
+        assert!(!store.merge(wall, key("early"), tombstone(50), &mut durable, &mut counters));
     }
 
     #[test]

@@ -11,6 +11,7 @@
 //! Nothing here sends a message. Every change is added to a [`batch::WriteBatch`], which the driver
 //! makes durable.
 
+mod arrivals;
 pub(crate) mod batch;
 pub(crate) mod causal;
 pub(crate) mod disk_format;
@@ -20,6 +21,7 @@ pub(crate) mod joinable;
 pub(crate) mod lww;
 pub mod merkle;
 pub(crate) mod metadata;
+pub(crate) mod receipts;
 pub(crate) mod recovery;
 pub(crate) mod symbols;
 pub mod table;
@@ -65,7 +67,7 @@ impl Storage {
         counters: &mut Counters,
     ) -> Storage {
         let table = Table::new(&topology.held().owned_token_ranges(identity), config.merkle_depth).with(planted);
-        let mut lww = LwwStore::new(table, config.tombstone_grace_ms);
+        let mut lww = LwwStore::new(table, config);
         if !versions.is_empty() {
             counters.hit(CoverageProbe::BootWithData);
         }

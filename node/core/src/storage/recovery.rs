@@ -10,12 +10,14 @@ use alloc::vec::Vec;
 use super::batch::RecoveredState;
 use super::causal::{CausalContent, NodeClock};
 use super::disk_format::{
-    CAUGHT_UP, DATA, EPOCH, FORMAT, HINT, IDENTITY, LATE_DOTS, META, METADATA, RING, decode_value, decode_version,
+    CAUGHT_UP, DATA, EPOCH, FORMAT, HINT, IDENTITY, LATE_DOTS, META, METADATA, RECEIPTS, RING, decode_value,
+    decode_version,
 };
 use super::hints::codec::decode_held;
 use super::hints::content::HintContent;
 use super::hints::queue::StoredHint;
 use super::metadata::map::{Name, Record};
+use super::receipts::Receipts;
 use crate::common::codec::decode_exact;
 use crate::common::types::{Key, NodeId, Version};
 use crate::config::{ConfigError, Conflict};
@@ -38,6 +40,8 @@ pub(crate) struct StoreContent {
     pub(crate) epoch: u64,
     /// The dots of the values that were recovered from evicted nodes under `dcc`.
     pub(crate) late_dots: NodeClock,
+    /// The receipts for tombstones under `lww`.
+    pub(crate) receipts: Option<Receipts>,
     /// The hints for other nodes, in disk order.
     pub(crate) hints: Vec<(NodeId, Key, StoredHint)>,
     /// Cluster metadata, in the order of the store.
@@ -106,6 +110,9 @@ pub(crate) fn decode(recovered: RecoveredState, conflict: Conflict) -> Result<St
             }
             Some((&META, _)) if store_key == LATE_DOTS => {
                 content.late_dots = postcard::from_bytes(&store_value).map_err(|_| unreadable())?;
+            }
+            Some((&META, _)) if store_key == RECEIPTS => {
+                content.receipts = Some(decode_value(&store_value).ok_or_else(unreadable)?);
             }
             Some((&META, _)) if store_key == RING => {
                 content.ring = Some(decode_value(&store_value).ok_or_else(unreadable)?);

@@ -12,6 +12,7 @@
 
 pub(crate) mod causal;
 pub(crate) mod dissemination;
+mod expiry;
 pub(crate) mod metadata;
 pub(crate) mod proximity;
 pub(crate) mod rateless;
@@ -26,13 +27,14 @@ use serde::{Deserialize, Serialize};
 
 use self::causal::CausalMessage;
 use self::dissemination::DisseminationMessage;
+pub use self::expiry::ExpiryMessage;
 use self::metadata::MetadataMessage;
 pub use self::rateless::{RangeGroup, RatelessReply, RatelessRequest};
 use self::recovery::{CrashVector, RecoveryMessage};
 use self::retirement::RetirementReport;
 use self::swim::SwimMessage;
 use crate::common::key_range::{KeyBound, KeyRange};
-use crate::common::types::{Key, NodeId, Version};
+use crate::common::types::{Key, NodeId, Version, WallTime};
 use crate::ring::topology::{MemberMap, View};
 
 /// Identifies an operation of a coordinator, uniquely within its process. IDs depend on the
@@ -172,6 +174,27 @@ pub enum PeerMessage {
     Recovery(RecoveryMessage),
     /// A probe of `detection: swim`, which travels like a heartbeat.
     Swim(SwimMessage),
+    /// Replaces [`PeerMessage::WriteAck`] if the sender has a newer version. Data lane. Since version 3.
+    WriteSuperseded {
+        /// The operation of the write.
+        operation: OperationId,
+        /// The version that the sender has kept, which is durable.
+        newer: NewerVersion,
+    },
+    /// A message about expired tombstones. Since version 3.
+    Expiry(ExpiryMessage),
+}
+
+/// The facts from which a coordinator decides whether a version that supersedes its write is concurrent with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewerVersion {
+    /// The timestamp of the version.
+    pub stamp: WallTime,
+    /// The nanoseconds since the replica stored the version. It is `None` if that was long ago, or if the timestamp
+    /// did not match the replica's clock.
+    pub age_ns: Option<u64>,
+    /// The replica's wall clock.
+    pub wall: WallTime,
 }
 
 /// The messages by which nodes converge on one membership view.
@@ -227,6 +250,7 @@ impl PeerMessage {
     pub(crate) fn answered_operation(&self) -> Option<OperationId> {
         match self {
             PeerMessage::WriteAck { operation }
+            | PeerMessage::WriteSuperseded { operation, .. }
             | PeerMessage::ReadReply { operation, .. }
             | PeerMessage::MergeAck { operation, .. }
             | PeerMessage::ScanReply { operation, .. }

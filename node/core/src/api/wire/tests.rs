@@ -13,7 +13,7 @@ use crate::api::peer::causal::CausalMessage;
 use crate::api::peer::dissemination::DisseminationMessage;
 use crate::api::peer::proximity::{Costs, ProximityMessage, TradeId};
 use crate::api::peer::retirement::{RetirementReport, RetirementStep};
-use crate::api::peer::{OperationId, PeerMessage, RingMessage};
+use crate::api::peer::{ExpiryMessage, NewerVersion, OperationId, PeerMessage, RingMessage};
 use crate::api::status::StatusReport;
 use crate::common::codec;
 use crate::common::types::{Key, NodeId, WallTime};
@@ -114,4 +114,11 @@ fn retirement_reports_keep_their_frames() {
     assert_frame(report(progress, true), &[6, 17, 2, 3, 0, 5, 3, 1, 4, 9, 1]);
     let tagged = PeerMessage::InView { view: View(2), message: report(Vec::new(), false).into() };
     assert_frame(tagged, &[6, 15, 2, 4, 17, 0, 9, 0]);
+}
+
+#[test]
+fn the_messages_of_version_3_follow_all_others() {
+    let newer = NewerVersion { stamp: WallTime(7), age_ns: Some(2), wall: WallTime(8) };
+    assert_frame(PeerMessage::WriteSuperseded { operation: OperationId(9), newer }, &[6, 21, 9, 7, 1, 2, 8]);
+    assert_frame(PeerMessage::Expiry(ExpiryMessage::GivenUp(NodeId(3), WallTime(7))), &[6, 22, 6, 3, 7]);
 }

@@ -1,5 +1,5 @@
 //! The `lww` conflict policy (last write wins). The coordinator timestamps each write with its wall
-//! clock, and the newest timestamp wins.
+//! clock, or later if it knows a newer version, and the newest timestamp wins.
 //! A [`Version`] is a value or a delete with its timestamp. A [`Register`] is the state of one key:
 //! its newest version, if any. A *hint* is a version that is stored for an unreachable replica.
 //! `planted!` marks deliberate bugs that only test builds can enable.
@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 
 use super::{DataMessage, Policy};
 use crate::api::client::{ClientResponse, Row};
-use crate::api::peer::{OperationId, PeerMessage};
+use crate::api::peer::{NewerVersion, OperationId, PeerMessage};
 use crate::common::coverage::CoverageProbe;
 use crate::common::hash::Digest;
 use crate::common::key_range::{KeyBound, KeyRange};
@@ -42,6 +42,7 @@ impl Policy for Register {
             wall.0 -= wall.0 % 1_000_000;
         }
         let mut stamp = coordinator.next_stamp(wall);
+        stamp = coordinator.follow_known_versions(cx, &write.key, stamp);
         if planted!(cx.node.planted, DeleteKeepsStamp) && value.is_none() {
             stamp = cx.storage.lww().table.get(&write.key).map_or(stamp, |stored| stored.stamp);
         }
@@ -102,6 +103,13 @@ impl Policy for Register {
             cx.merge_version(key, update);
         }
         is_valid
+    }
+
+    fn newer_version(cx: &Context<'_>, key: &Key, update: &Version) -> Option<NewerVersion> {
+        let store = cx.storage.lww();
+        let stamp = store.version_since(key, update.stamp).filter(|stored| *stored > update)?.stamp;
+        let wall = cx.node.now.wall;
+        Some(NewerVersion { stamp, age_ns: store.age_ns(stamp, wall), wall })
     }
 
     /// Returns the hint to store for a replica that missed the update.

@@ -20,7 +20,7 @@ use super::{Coordinator, Requests, StartResult};
 use crate::api::client::ClientResponse;
 use crate::api::io::Lane;
 use crate::api::level::WriteOptions;
-use crate::api::peer::{OperationId, PeerMessage, ReadAnswer, ScanAnswer};
+use crate::api::peer::{NewerVersion, OperationId, PeerMessage, ReadAnswer, ScanAnswer};
 use crate::common::hash::Digest;
 use crate::common::key_range::{KeyBound, KeyRange};
 use crate::common::types::{Key, NodeId, Value};
@@ -124,6 +124,10 @@ pub(super) trait Policy: Joinable + From<Self::Record> {
     /// Returns the hint to store for a replica that missed an update. Only a planted bug returns
     /// `None`.
     fn hint(update: &Self::Update, planted: Planted) -> Option<HintContent>;
+    /// Describes the stored version of `key` if the policy would discard the update in its favor.
+    fn newer_version(_cx: &Context<'_>, _key: &Key, _update: &Self::Update) -> Option<NewerVersion> {
+        None
+    }
     /// Converts stored hints into the updates to deliver to their owner.
     fn hint_updates(cx: &Context<'_>, entries: &[(Key, HintContent)]) -> Vec<(Key, Self::Update)>;
 

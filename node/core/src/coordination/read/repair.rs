@@ -30,7 +30,9 @@ impl Coordinator {
         id: OperationId,
         mut difference: Difference<P>,
     ) {
-        let is_gone = difference.joined.is_expired_tombstone(cx.node.now.wall, cx.storage.lww().grace_ns);
+        let is_gone = difference
+            .joined
+            .is_expired_tombstone(cx.node.now.wall, cx.storage.lww().useless_after_ns(cx.node.now.wall));
         if is_gone {
             cx.node.counters.hit(CoverageProbe::ExpiredNotSpread);
         }

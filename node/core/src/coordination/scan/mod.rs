@@ -275,7 +275,9 @@ impl Coordinator {
 
         for (key, mut difference) in decided {
             let nodes = difference.take_stale_replicas(
-                difference.joined.is_expired_tombstone(cx.node.now.wall, cx.storage.lww().grace_ns),
+                difference
+                    .joined
+                    .is_expired_tombstone(cx.node.now.wall, cx.storage.lww().useless_after_ns(cx.node.now.wall)),
             );
             if !nodes.is_empty() && !P::PAGES_INCLUDE_DELETES {
                 scan.unread.push(key);

@@ -16,11 +16,13 @@
 //! count (see [`crate::ring::topology`]). If the view changes, the same update is sent to the
 //! replicas of the new view.
 //!
-//! A write is also repeated if a replica may have lost it (see [`super::crash_vectors`]).
+//! A write is also repeated if a replica may have lost it (see [`super::crash_vectors`]), or if
+//! a wrong clock made all replicas reject it (see [`order`]).
 //! Writes are not retried otherwise. Hints, anti-entropy and read repair update silent replicas.
 
 pub(super) mod deferred;
 pub(super) mod forwarding;
+pub(super) mod order;
 pub(super) mod proxy_actors;
 
 use alloc::collections::BTreeSet;
@@ -28,6 +30,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use self::order::Order;
 use super::admission::{AdmittedWrite, ReachableReplicas, RequiredAcks, unavailable};
 use super::context::Context;
 use super::fallback::choose_fallbacks;
@@ -62,6 +65,7 @@ pub(super) struct WriteState<P: Policy> {
     acknowledged: BTreeSet<NodeId>,
     /// The pending owners of the key, which also received the write.
     pending: Vec<NodeId>,
+    order: Order,
     pub(super) update: P::Update,
 }
 
@@ -119,6 +123,9 @@ impl<P: Policy> WriteState<P> {
     }
 
     pub(super) fn timeout_message(&self) -> String {
+        if let Some(rejection) = self.order.rejection() {
+            return format!("{rejection}, and another replica did not answer");
+        }
         if let Some(shortfall) = self.zones.shortfall(self.zone_acks()) {
             return format!("{shortfall} acknowledged the write (it may still take effect)");
         }
@@ -200,6 +207,18 @@ impl Coordinator {
         update: P::Update,
         is_stored: bool,
     ) -> StartResult {
+        let order = Order::new(cx.node.now);
+        self.replicate_in_order::<P>(cx, write, update, is_stored, order)
+    }
+
+    fn replicate_in_order<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        write: AdmittedWrite,
+        update: P::Update,
+        is_stored: bool,
+        mut order: Order,
+    ) -> StartResult {
         let AdmittedWrite { requester, key, needed, reach } = write;
         // Hints go into the same output as the write, so they are durable before the response.
         let hinted = store_hints::<P>(cx, reach.dead_without_fallback(), &key, &update);
@@ -229,8 +248,16 @@ impl Coordinator {
         let to = asked.clone();
         let pending_owners = pending.clone();
 
-        let mut work =
-            WriteState::<P> { needed, zones: needed.zones(cx), asked, acknowledged, pending, update: update.clone() };
+        order.is_exposed |= is_hinted || !pending.is_empty() || asked.contains_key(&cx.node.identity);
+        let mut work = WriteState::<P> {
+            needed,
+            zones: needed.zones(cx),
+            asked,
+            acknowledged,
+            pending,
+            order,
+            update: update.clone(),
+        };
         if planted!(cx.node.planted, PendingCounts) {
             work.asked.extend(work.pending.drain(..).map(|node| (node, node)));
         }
@@ -282,7 +309,10 @@ impl Coordinator {
     ) {
         let restarted =
             AdmittedWrite { requester, key: key.clone(), needed: write.needed, reach: reachable_replicas(cx, &key) };
-        if let Err(ClientError { message, .. }) = self.replicate::<P>(cx, restarted, write.update, false) {
+        let mut order = write.order;
+        order.is_exposed = true;
+        let result = self.replicate_in_order::<P>(cx, restarted, write.update, false, order);
+        if let Err(ClientError { message, .. }) = result {
             let message = format!("{cause} meanwhile (the write may still take effect), and then: {message}");
             let error = cx.node.counters.error(ClientErrorKind::Timeout, message);
             self.answer(cx, requester, key, ClientResponse::Failed(error));
@@ -292,13 +322,16 @@ impl Coordinator {
     /// Resends unacknowledged writes to a peer that has just reached the current view. Reads retry
     /// on their own.
     pub(super) fn resend_writes<P: Policy>(&mut self, cx: &mut Context<'_>, peer: NodeId) {
-        let waiting = |(id, operation): (&OperationId, &Operation<P>)| match &operation.work {
+        let waiting = |(id, operation): (&OperationId, &mut Operation<P>)| match &mut operation.work {
             Work::Write(write) => {
-                write.unacknowledged(peer).map(|owner| (*id, owner, operation.key.clone(), write.update.clone()))
+                let owner = write.unacknowledged(peer)?;
+                // The peer may reject the second copy after it has stored the first.
+                write.order.is_exposed = true;
+                Some((*id, owner, operation.key.clone(), write.update.clone()))
             }
             _ => None,
         };
-        let operations = P::requests(self).operations.iter();
+        let operations = P::requests_mut(self).operations.iter_mut();
         for (id, owner, key, update) in operations.filter_map(waiting).collect::<Vec<_>>() {
             send_update::<P>(cx, id, peer, owner, key, update);
         }
@@ -368,7 +401,8 @@ impl Coordinator {
         let update = write.update.clone();
         let needed = write.needed;
         let hinted = store_hints::<P>(cx, owners(&write.waiting()), &key, &update);
-        let is_reached = needed.any && (hinted > 0 || planted!(cx.node.planted, AnyWithoutHint));
+        let is_rejected = write.order.rejection().is_some();
+        let is_reached = needed.any && !is_rejected && (hinted > 0 || planted!(cx.node.planted, AnyWithoutHint));
         if is_reached {
             cx.node.counters.writes_hinted_only += 1;
             self.finish::<P>(cx, id, P::written(&update));
@@ -395,6 +429,9 @@ impl Coordinator {
 
     /// Counts an acknowledgement for a write in flight, and responds once the level is reached.
     pub(super) fn on_write_acknowledged<P: Policy>(&mut self, cx: &mut Context<'_>, from: NodeId, id: OperationId) {
+        if self.fail_if_rejected::<P>(cx, id) {
+            return;
+        }
         let operation = P::requests_mut(self).operations.get_mut(&id);
         let Some(Work::Write(write)) = operation.map(|operation| &mut operation.work) else { return };
         match write.on_acknowledged(from) {
@@ -521,6 +558,7 @@ mod tests {
             asked,
             acknowledged,
             pending,
+            order: Order::default(),
             update,
         }
     }

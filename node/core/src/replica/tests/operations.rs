@@ -196,9 +196,9 @@ fn a_backup_from_before_a_join_hands_over_the_writes_that_it_accepts() {
 }
 
 #[test]
-fn a_backup_older_than_the_grace_period_restores_deleted_keys_only_under_lww() {
+fn a_backup_older_than_the_grace_period_restores_deleted_keys_only_under_unguarded_lww() {
     for (conflict, restored) in [(Conflict::Lww, 20), (Conflict::Dcc, 0)] {
-        let config = ClusterConfig { conflict, tombstone_grace_ms: 2_000, ..config(3, 3) };
+        let config = ClusterConfig { conflict, tombstone_grace_ms: 2_000, ..config(3, 3) }.unattended();
         let (mut cluster, backup) = outdated_backup(config, 1, FIRST);
         cluster.restore(FIRST, backup);
         cluster.run_ms(10_000);
@@ -278,6 +278,8 @@ fn changes_of(base: &ClusterConfig) -> Vec<(&'static str, ClusterConfig)> {
         reconciliation: [Reconciliation::Rateless],
         near_neighbors: [0],
         broadcast_retention_kib: [1],
+        tombstone_expiry: [TombstoneExpiry::Repaired, TombstoneExpiry::Timed],
+        skew_protection: [false],
     }
 }
 

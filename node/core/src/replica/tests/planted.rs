@@ -92,7 +92,8 @@ fn only_replicas_count_toward_a_quorum(planted: Planted) -> bool {
 
 /// A holds a hint for a value that the other replicas have deleted and forgotten.
 fn expired_hints_do_not_resurrect_values(planted: Planted) -> bool {
-    let mut cluster = without_c(ClusterConfig { tombstone_grace_ms: 8_000, ..hinting() }, planted);
+    let config = ClusterConfig { tombstone_grace_ms: 8_000, tombstone_expiry: TombstoneExpiry::Timed, ..hinting() };
+    let mut cluster = without_c(config, planted);
     cluster.put(A, &key("k"), "x", Level::Quorum);
     // Stop A, so that no sweep removes its hint before it could be sent.
     cluster.crash(A);

@@ -33,6 +33,10 @@ impl TestCluster {
         self.nodes[&node].replica.as_ref().expect("the node is running").coordinator.repairs_sent()
     }
 
+    pub(in crate::replica::tests) fn outdated(&self, node: NodeId) -> Option<Outdated> {
+        self.nodes[&node].replica.as_ref()?.outdated()
+    }
+
     pub(in crate::replica::tests) fn now_ms(&self) -> u64 {
         self.now / MS
     }

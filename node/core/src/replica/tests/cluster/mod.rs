@@ -110,6 +110,8 @@ pub(super) struct TestCluster {
     pub(super) sent: BTreeMap<&'static str, u64>,
     /// The nodes for which incoming writes are dropped. `n0` stands for all nodes.
     pub(super) lost_writes: BTreeSet<NodeId>,
+    /// The nodes whose new links have version 2 of the peer protocol.
+    pub(super) with_version_2: BTreeSet<NodeId>,
     /// The join parameters of the nodes that the configuration does not list.
     pub(super) joining: BTreeMap<NodeId, Joining>,
     /// A node to crash when its output count reaches this number, before that output is released.
@@ -155,6 +157,7 @@ impl TestCluster {
             crash_after: None,
             triggered_crashes: 0,
             lost_writes: BTreeSet::new(),
+            with_version_2: BTreeSet::new(),
             planted,
             requests: BTreeMap::new(),
             replies: BTreeMap::new(),
@@ -582,7 +585,11 @@ impl TestCluster {
         for (node, peer) in [(a, b), (b, a)] {
             let incarnation = self.nodes[&peer].replica.as_ref().expect("the peer runs").node.incarnation;
             let replica = self.nodes.get_mut(&node).and_then(|node| node.replica.as_mut());
-            replica.expect("the node runs").on_hello(peer, incarnation);
+            let replica = replica.expect("the node runs");
+            replica.on_hello(peer, incarnation);
+            if self.with_version_2.contains(&peer) || self.with_version_2.contains(&node) {
+                replica.limit_to_version_2(peer);
+            }
         }
     }
 
@@ -708,7 +715,7 @@ impl TestCluster {
         };
 
         match send.message.bare() {
-            PeerMessage::WriteAck { operation } => {
+            PeerMessage::WriteAck { operation } | PeerMessage::WriteSuperseded { operation, .. } => {
                 let asked = (send.to, node, *operation);
                 if let Some((_, key, version)) = self.fallback_writes_sent.get(&asked) {
                     let hinted = self.newest_hint_on_disk(node, key).is_some_and(|hinted| hinted >= *version);
@@ -768,7 +775,8 @@ fn kind(message: &PeerMessage) -> &'static str {
     match message {
         PeerMessage::Heartbeat => "heartbeat",
         PeerMessage::Write { .. } => "write",
-        PeerMessage::WriteAck { .. } => "write_ack",
+        PeerMessage::WriteAck { .. } | PeerMessage::WriteSuperseded { .. } => "write_ack",
+        PeerMessage::Expiry(_) => "expiry",
         PeerMessage::Read { .. } => "read",
         PeerMessage::ReadReply { .. } => "read_reply",
         PeerMessage::Sync(_) => "sync",

@@ -180,7 +180,7 @@ fn no_hints_for_a_node_that_is_away_for_longer_than_the_window() {
 
 #[test]
 fn an_old_hint_never_brings_a_deleted_value_back() {
-    let config = ClusterConfig { tombstone_grace_ms: 8_000, ..hinting() };
+    let config = ClusterConfig { tombstone_grace_ms: 8_000, tombstone_expiry: TombstoneExpiry::Timed, ..hinting() };
     let mut cluster = without_c(config);
     assert!(is_written(cluster.put(A, &key("k"), "x", Level::Quorum)));
     assert_eq!(cluster.counter(A, "hints_pending_n3"), 1);

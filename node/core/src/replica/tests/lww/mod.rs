@@ -1,5 +1,7 @@
 //! Tests of simulated clusters under the last-write-wins policy.
 
+mod clock_skew;
+mod expiry;
 mod hints;
 mod levels;
 mod nemesis;

@@ -178,6 +178,8 @@ fn sends(output: &Output) -> Vec<String> {
         PeerMessage::Heartbeat => "heartbeat",
         PeerMessage::Write { .. } => "write",
         PeerMessage::WriteAck { .. } => "ack",
+        PeerMessage::WriteSuperseded { .. } => "superseded",
+        PeerMessage::Expiry(_) => "expiry",
         PeerMessage::Read { digest_only: false, .. } => "read",
         PeerMessage::Read { digest_only: true, .. } => "digest",
         PeerMessage::ReadReply { .. } => "reply",
@@ -486,7 +488,7 @@ fn a_replica_that_has_not_caught_up_is_replaced_at_once_and_never_counted() {
 #[test]
 fn an_expired_tombstone_is_no_reason_to_repair_absence_but_still_repairs_older_values() {
     let old = |value: Option<Value>, age_ms: u64| Version { stamp: WallTime(WALL - age_ms * MS), value };
-    let grace = ClusterConfig { tombstone_grace_ms: 1_000, ..config() };
+    let grace = ClusterConfig { tombstone_grace_ms: 1_000, tombstone_expiry: TombstoneExpiry::Timed, ..config() };
     let tombstone = old(None, 2_000);
     let alive = old(Some(Value(b"x".to_vec())), 3_000);
     for (other, writes) in [(None, 0), (Some(alive), 1)] {
