@@ -1,5 +1,7 @@
 //! Converts the plans of format 1, which all releases before 0.2.0 wrote.
 
+use hearsay_core::{ClusterConfig, TombstoneExpiry};
+use hearsay_faults::Fault;
 use hearsay_workloads::{Action, Call, DataType, WorkloadSpec, neighbours, scramble};
 use serde_json::{Value, json};
 
@@ -42,6 +44,14 @@ pub(crate) fn upgrade(plan: &mut Plan) {
     plan.format = FORMAT;
     // The releases that stored no settings did not wait for late commits, and planned too few reads for today's rules.
     plan.waives_read_evidence = plan.subject.is_some() && plan.has_keys() && plan.workload.load().settings.is_empty();
+
+    // The node had no protection against wrong clocks and expired tombstones. Other plans never meet either.
+    let skews_clocks = plan.faults.iter().any(|planned| matches!(planned.fault, Fault::Clock { .. }));
+    let has_short_grace = plan.cluster.tombstone_grace_ms < ClusterConfig::default().tombstone_grace_ms;
+    if plan.subject.is_none() && (skews_clocks || has_short_grace) {
+        plan.cluster.skew_protection = false;
+        plan.cluster.tombstone_expiry = TombstoneExpiry::Timed;
+    }
 
     let WorkloadSpec::Data(spec) = &plan.workload else { return };
     for operation in &mut plan.operations {

@@ -29,6 +29,19 @@ fn a_plan_without_old_features_is_unchanged() {
 }
 
 #[test]
+fn a_plan_with_wrong_clocks_or_expiring_tombstones_stays_unprotected() {
+    let clock_skew = concat!(env!("CARGO_MANIFEST_DIR"), "/../../workloads/campaigns/tests/clock-skew.yaml");
+    for campaign in ["zombie-value", clock_skew] {
+        let plan = plan_of(campaign).changed(|plan| {
+            plan.cluster.skew_protection = true;
+            plan.cluster.tombstone_expiry = Default::default();
+        });
+        let cluster = load_as_format_1(&plan, |_| {}).cluster;
+        assert!(!cluster.skew_protection && cluster.tombstone_expiry == hearsay_core::TombstoneExpiry::Timed);
+    }
+}
+
+#[test]
 fn the_command_workload_leaves_the_custom_workload() {
     let directory = tempfile::tempdir().unwrap();
     let subject = directory.path().join("subject.yaml");

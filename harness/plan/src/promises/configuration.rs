@@ -5,7 +5,7 @@
 //! A *hint* is a write that a node stores for an unreachable replica. Conflicts are resolved by
 //! last-write-wins (`Lww`) or with dotted causal containers (`Dcc`), which keep concurrent values.
 
-use hearsay_core::{ClusterConfig, Conflict, Hints, ReadRepair};
+use hearsay_core::{ClusterConfig, Conflict, Hints, ReadRepair, TombstoneExpiry};
 use hearsay_workloads::{Level, RegisterSpec};
 
 /// The replication, level and repair settings of a cluster, and the faults that it may suffer.
@@ -42,8 +42,12 @@ pub struct Configuration {
     /// The longest time that a replica may be unreachable or otherwise lack a delete, in
     /// milliseconds.
     pub outage_ms: u64,
-    /// The age at which a tombstone is removed, in milliseconds.
+    /// The age at which a tombstone expires, in milliseconds.
     pub tombstone_grace_ms: u64,
+    /// The condition under which an expired tombstone is removed.
+    pub tombstone_expiry: TombstoneExpiry,
+    /// Whether a write fails or gets a later timestamp if a wrong clock orders it before an earlier write.
+    pub skew_protection: bool,
 }
 
 impl Configuration {
@@ -70,6 +74,8 @@ impl Configuration {
             lost_disks: false,
             outage_ms: 0,
             tombstone_grace_ms: cluster.tombstone_grace_ms,
+            tombstone_expiry: cluster.tombstone_expiry,
+            skew_protection: cluster.skew_protection,
         }
     }
 

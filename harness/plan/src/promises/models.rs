@@ -120,6 +120,9 @@ impl Scenario {
             let (standing, reason) = match self.answer(needs) {
                 Ok(reason) if !depends_on_clocks || conflict == Conflict::Dcc => (Standing::Promised, reason),
                 Ok(reason) if self.skew_ms == 0 => (Standing::WhileClocksAgree, reason),
+                Ok(reason) if needs == Requirement::Durability && self.keeps_write_order() => {
+                    (Standing::Promised, format!("{reason}; a write that would lose to an earlier one fails"))
+                }
                 Ok(_) => (Standing::NotPromised, "clock skew can give a later write an older timestamp".to_owned()),
                 Err(reason) => (Standing::NotPromised, reason),
             };

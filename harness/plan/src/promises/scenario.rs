@@ -1,12 +1,15 @@
 //! A configuration with all the faults that it may suffer, and the quorum properties that follow.
 //! [`super::configuration`] defines the terms.
 
-use hearsay_core::{ClusterConfig, Conflict, Hints, ReadRepair};
+use hearsay_core::{ClusterConfig, Conflict, Hints, ReadRepair, TombstoneExpiry};
 use hearsay_faults::reading::show_ms;
 use hearsay_workloads::Level;
 
 use super::configuration::Configuration;
 use super::zones::{Between, ClientZones};
+
+/// The longest time for which a write can be on its way to a replica. A connection that is silent for longer ends.
+const TRANSIT_MS_MAX: u64 = 15_000;
 
 /// Everything that determines the guarantees of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +20,9 @@ pub struct Scenario {
     pub catch_up_ms: u64,
     /// The largest difference between two wall clocks, in milliseconds.
     pub skew_ms: u64,
+    /// Whether any two wall clocks either agree or differ by more than the request timeout. A node can mistake a
+    /// smaller difference for the delay of a message.
+    pub is_skew_evident: bool,
     /// Whether clients delete keys.
     pub deletes: bool,
     /// Whether nodes may join or leave the ring.
@@ -42,6 +48,7 @@ impl From<Configuration> for Scenario {
             configuration,
             catch_up_ms: 0,
             skew_ms: 0,
+            is_skew_evident: false,
             deletes: true,
             ring_changes: false,
             returning_nodes: false,
@@ -78,7 +85,11 @@ impl Scenario {
                 "no client moves to another zone (--clients)",
             ),
             (needs_grace, grace.as_str()),
-            (needs_grace && !compares, "an operator repairs the replicas after every outage (--merkle-interval)"),
+            (self.keeps_write_order(), "two clocks either agree or differ by more than the request timeout (--skew)"),
+            (
+                needs_grace && !compares && !self.tombstones_outlast_outages(),
+                "an operator repairs the replicas after every outage (--merkle-interval)",
+            ),
             (!lost_disks, "no node loses its disk or is replaced (--lost-disks)"),
             (lost_disks, "a node that lost its disk catches up before the next disk is lost"),
             (!self.ring_changes, "no node joins or leaves the ring (--ring-changes)"),
@@ -107,6 +118,25 @@ impl Scenario {
         let age_ms =
             outage_ms.saturating_add(self.catch_up_ms).saturating_add(self.skew_ms).saturating_add(self.backup_age_ms);
         conflict == Conflict::Lww && age_ms >= tombstone_grace_ms
+    }
+
+    /// Returns whether a tombstone stays until no older value of its key is left, however long an outage lasts.
+    fn tombstones_outlast_outages(&self) -> bool {
+        let Configuration { tombstone_expiry, tombstone_grace_ms, .. } = self.configuration;
+        // The repair that precedes a removal reaches no backup, no former member, no hint and no message in transit.
+        tombstone_expiry != TombstoneExpiry::Timed
+            && !self.restores()
+            && !self.ring_changes
+            && self.skew_ms.saturating_add(TRANSIT_MS_MAX) < tombstone_grace_ms
+    }
+
+    /// Returns whether the clocks are skewed, but no acknowledged write loses to an earlier one. Each write must
+    /// reach a replica that still has the earlier write.
+    pub(crate) fn keeps_write_order(&self) -> bool {
+        let Configuration { conflict, skew_protection, replication, lost_disks, write, .. } = self.configuration;
+        let writes_overlap = !write.counts_zones() && self.write_primaries() > replication / 2;
+        let has_stable_replicas = !lost_disks && !self.ring_changes;
+        conflict == Conflict::Lww && skew_protection && self.is_skew_evident && writes_overlap && has_stable_replicas
     }
 
     /// Returns the largest number of fallback replicas of a key.
@@ -299,7 +329,7 @@ impl Scenario {
 
     /// Checks that deletion markers (tombstones) are kept until every replica has seen them.
     fn deletes_are_permanent(&self) -> Result<(), String> {
-        if self.deletes && self.exceeds_grace() {
+        if self.deletes && self.exceeds_grace() && !self.tombstones_outlast_outages() {
             return Err(format!("deleted keys can return when {}", self.expiry_cause()));
         }
         Ok(())

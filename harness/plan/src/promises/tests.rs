@@ -75,7 +75,12 @@ fn other_settings_change_the_guarantees() {
         ("lost disks", |c| c.lost_disks = true, "cccppcp"),
         ("lost disks, one copy", |c| (c.write, c.read, c.lost_disks) = (Level::One, Level::All, true), "---pp--"),
         ("nobody compares", |c| c.compares = false, "cccppc-"),
-        ("deletes are forgotten", |c| c.outage_ms = c.tombstone_grace_ms, "-------"),
+        ("tombstones wait", |c| c.outage_ms = c.tombstone_grace_ms, "cccppcp"),
+        (
+            "deletes are forgotten",
+            |c| (c.outage_ms, c.tombstone_expiry) = (c.tombstone_grace_ms, hearsay_core::TombstoneExpiry::Timed),
+            "-------",
+        ),
         ("siblings", |c| c.conflict = Conflict::Dcc, "-----pp"),
         ("clients that stay", |c| (c.read, c.write, c.sticky, c.nodes) = (Level::One, Level::One, true, 3), "--c-pcp"),
         (
@@ -208,7 +213,8 @@ fn a_campaign_adds_its_outage_and_its_largest_skew() {
         ("offset: 42s, drift: 100000ppm", Expectation::Any),
     ] {
         let text = format!(
-            "campaign: skew\ncluster: {{nodes: 3, tombstone_grace: 1m}}\nphases: {{faults: 10s}}\n\
+            "campaign: skew\ncluster: {{nodes: 3, tombstone_grace: 1m, tombstone_expiry: timed}}\n\
+             phases: {{faults: 10s}}\n\
              workload: {{register: {{mix: {{read: 1, write: 1, delete: 1}}}}}}\n\
              faults: {{between: 1s, kinds: [clock: {{nodes: all, for: 6s, {clock}}}]}}\n"
         );

@@ -11,7 +11,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use hearsay_analysis::shrink::Budget;
 use hearsay_analysis::trace;
 use hearsay_checkers::Judgement;
-use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair};
+use hearsay_core::{ClusterConfig, Conflict, Hints, NodeId, ReadRepair, TombstoneExpiry};
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::shell_word;
 use hearsay_lab::promises::{Measured, Measurement, Tally, all_cells, measure_scenario, page, shrink};
@@ -98,9 +98,15 @@ pub(crate) struct PromisesArgs {
     /// The longest time for which a replica can be unreachable, such as 3h
     #[arg(long, value_name = "TIME", default_value = "0s", value_parser = parse_time)]
     outage: Duration,
-    /// The age at which the tombstone of a deleted key is removed
+    /// The age at which the tombstone of a deleted key expires
     #[arg(long, value_name = "TIME", default_value = "10d", value_parser = parse_time)]
     tombstone_grace: Duration,
+    /// When an expired tombstone is removed. Only `timed` does not wait for absent replicas
+    #[arg(long, value_name = "MODE", default_value = "guarded", value_parser = setting_parser::<TombstoneExpiry>(&["guarded", "repaired", "timed"]))]
+    tombstone_expiry: TombstoneExpiry,
+    /// Assume that the nodes run with `skew_protection: false`
+    #[arg(long)]
+    no_skew_protection: bool,
     /// Test the configuration in the simulator. Every guarantee must hold. For other models, search
     /// for a counterexample, shrink it and write a diagram
     #[arg(long)]
@@ -118,7 +124,7 @@ pub(crate) struct PromisesArgs {
     #[arg(long, value_name = "DIR", default_value = "store", requires = "measure")]
     store: PathBuf,
     /// Print a Markdown page that covers every pair of read and write levels
-    #[arg(long, conflicts_with_all = ["replication", "read", "write", "nodes", "read_repair", "conflict", "sloppy", "hints", "merkle_interval", "sticky", "lost_disks", "ring_changes", "returning_nodes", "backup_age", "no_deletes", "skew", "outage", "tombstone_grace", "budget", "store", "json"])]
+    #[arg(long, conflicts_with_all = ["replication", "read", "write", "nodes", "read_repair", "conflict", "sloppy", "hints", "merkle_interval", "sticky", "lost_disks", "ring_changes", "returning_nodes", "backup_age", "no_deletes", "skew", "outage", "tombstone_grace", "tombstone_expiry", "no_skew_protection", "budget", "store", "json"])]
     all: bool,
     /// Print the result as one JSON object
     #[arg(long)]
@@ -154,6 +160,8 @@ impl PromisesArgs {
             merkle_interval_ms: ms(self.merkle_interval),
             exchange_interval_ms: ms(self.merkle_interval),
             tombstone_grace_ms: ms(self.tombstone_grace),
+            tombstone_expiry: self.tombstone_expiry,
+            skew_protection: !self.no_skew_protection,
             ..ClusterConfig::default()
         };
         let configuration = Configuration {
@@ -173,6 +181,7 @@ impl PromisesArgs {
             _ => ClientZones::Stay,
         };
         scenario.skew_ms = ms(self.skew);
+        scenario.is_skew_evident = scenario.skew_ms > cluster.request_timeout_ms;
         scenario.backup_age_ms = ms(self.backup_age);
         scenario.deletes = !self.no_deletes;
         scenario.ring_changes = self.ring_changes || self.returning_nodes;

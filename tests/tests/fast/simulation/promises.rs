@@ -43,7 +43,8 @@ fn assert_not_guaranteed(model: &str, campaign: &str) {
 fn skew_beyond_the_grace_period_breaks_monotonic_reads_of_deleted_keys() {
     let workload = "register: {keys: 30, mix: {read: 60, write: 25, delete: 15}}";
     let faults = "kinds: [clock: {nodes: one, offset: 15m, for: 5s}, partition: {shapes: bridge, for: 2s}]";
-    assert_not_guaranteed("monotonic-quorum-reads", &campaign("nodes: 3, tombstone_grace: 10m", workload, faults));
+    let unprotected = "nodes: 3, tombstone_grace: 10m, tombstone_expiry: timed, skew_protection: false";
+    assert_not_guaranteed("monotonic-quorum-reads", &campaign(unprotected, workload, faults));
     let inside = campaign("nodes: 3, tombstone_grace: 16m", workload, faults);
     assert_exit(0, &inside, "--seeds 3 --set expect.monotonic-quorum-reads=holds");
 }
@@ -66,7 +67,22 @@ fn a_lost_replica_that_is_never_repaired_answers_no_final_read() {
 #[test]
 fn a_fast_clock_orders_a_write_before_its_read() {
     let faults = "kinds: [clock: {nodes: one, offset: 2s, for: 3s}]";
-    assert_not_guaranteed("writes-follow-reads", &campaign("nodes: 3", "register: {keys: 2}", faults));
+    let cluster = "nodes: 3, skew_protection: false";
+    assert_not_guaranteed("writes-follow-reads", &campaign(cluster, "register: {keys: 2}", faults));
+}
+
+#[test]
+fn a_wrong_clock_loses_acknowledged_writes_only_without_the_protection() {
+    let workload = "register: {keys: 10, key_life: 1s, mix: {read: 40, write: 50, delete: 10}}";
+    for offset in ["1h", "-1h"] {
+        let faults = format!(
+            "kinds: [clock: {{nodes: one, offset: {offset}, for: 3s}}, partition: {{shapes: halves, for: 2s}}]"
+        );
+        let campaign = campaign("nodes: 5", workload, &faults);
+        let arguments = "--seeds 3 --set expect.acknowledged-writes=holds";
+        assert_exit(0, &campaign, arguments);
+        assert_exit(1, &campaign, &format!("{arguments} --set cluster.skew_protection=false"));
+    }
 }
 
 #[test]
@@ -107,9 +123,17 @@ fn the_command_expresses_each_condition() {
         ("--read quorum", "writes-follow-reads", "while-clocks-agree"),
         ("--skew 1ms", "writes-follow-reads", "not-promised"),
         ("--skew 9d", "monotonic-reads", "promised"),
-        ("--skew 9d --outage 1d", "monotonic-reads", "not-promised"),
+        ("--skew 9d --outage 1d", "monotonic-reads", "promised"),
+        ("--skew 9d --outage 1d --tombstone-expiry timed", "monotonic-reads", "not-promised"),
+        ("--skew 11d", "monotonic-reads", "not-promised"),
+        ("--skew 1h", "acknowledged-writes", "promised"),
+        ("--skew 1h --no-skew-protection", "acknowledged-writes", "not-promised"),
+        ("--skew 1h --write one", "acknowledged-writes", "not-promised"),
+        ("--skew 1h --lost-disks", "acknowledged-writes", "not-promised"),
+        ("--skew 1ms", "acknowledged-writes", "not-promised"),
+        ("--outage 11d", "convergence", "promised"),
         ("--skew 11d --no-deletes", "monotonic-reads", "promised"),
-        ("--merkle-interval 1h --tombstone-grace 2h", "convergence", "not-promised"),
+        ("--merkle-interval 1h --tombstone-grace 2h --tombstone-expiry timed", "convergence", "not-promised"),
         ("--outage 11d --no-deletes --sloppy --nodes 4", "convergence", "promised"),
         ("--outage 11d --no-deletes --sloppy --nodes 5", "convergence", "not-promised"),
         ("--outage 11d --no-deletes --sloppy --lost-disks", "convergence", "not-promised"),

@@ -14,6 +14,7 @@ fn each_textbook_anomaly_occurs_unless_its_setting_prevents_it() {
         ("sloppy-stale-read", "linearizable", "read_primaries=quorum --set write_primaries=quorum"),
         ("unreadable-hint", "linearizable", "write_level=one"),
         ("zombie-value", "linearizable", "tombstone_grace=10d"),
+        ("zombie-value", "linearizable", "tombstone_expiry=guarded"),
     ] {
         let command = format!("run {name} --sim --seed 1 --seeds 10");
         place.run_line(&command).expect_code(0);

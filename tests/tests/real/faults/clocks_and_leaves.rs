@@ -18,6 +18,7 @@ fn clock_skew_loses_later_writes_and_is_reported() {
     let faults = "  between: [300ms, 500ms]\n  kinds:\n    \
                   - clock: {nodes: one, offset: [-2s, -1s], drift: 300ppm, for: 4s, at_least: 2}";
     let campaign = small_campaign(faults, PHASES)
+        .replace("cluster: {", "cluster: {skew_protection: false, ")
         .replace("monotonic-reads: holds\n  monotonic-quorum-reads", "monotonic-quorum-reads")
         .replace("acknowledged-writes: holds", "linearizable: violated\n  acknowledged-writes: any");
     workdir.file("small.yaml", &campaign);

@@ -158,7 +158,12 @@ fn plans(selection: &str) -> impl Iterator<Item = Plan> {
             let bug = Bug::ALL.iter().copied().find(|bug| rest.split('.').next() == Some(bug.name()));
             bug.expect("the campaign names a planted bug").name().to_owned()
         });
-        make_plan(&campaign, seed).changed(|plan| plan.planted = planted)
+        // The survey needs the anomalies that the node's protections would prevent.
+        make_plan(&campaign, seed).changed(|plan| {
+            plan.planted = planted;
+            plan.cluster.skew_protection = false;
+            plan.cluster.tombstone_expiry = hearsay_core::TombstoneExpiry::Timed;
+        })
     })
 }
 
