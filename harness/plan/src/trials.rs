@@ -111,6 +111,8 @@ fn text(scenario: &Scenario, load: (&str, &str), clocks_off: bool) -> String {
     let repair = format!("{:?}", configuration.read_repair).to_lowercase();
     let conflict = format!("{:?}", configuration.conflict).to_lowercase();
     let hints = format!("{:?}", configuration.hints).to_lowercase();
+    let expiry = format!("{:?}", configuration.tombstone_expiry).to_lowercase();
+    let skew_protection = configuration.skew_protection;
     let interval = if configuration.compares { "1s" } else { "0s" };
 
     // To test outages or skew beyond the tombstone grace period, scale both down to seconds,
@@ -166,7 +168,8 @@ fn text(scenario: &Scenario, load: (&str, &str), clocks_off: bool) -> String {
         kind("replace-and-return: {for: 4s}".to_owned());
     }
     if clocks_off {
-        kind("clock: {nodes: one, offset: [-2s, 2s], for: [1s, 2s], at_least: 2}".to_owned());
+        let offset = if scenario.keeps_write_order() { "2s" } else { "[-2s, 2s]" };
+        kind(format!("clock: {{nodes: one, offset: {offset}, for: [1s, 2s], at_least: 2}}"));
     }
 
     // The loss of a node is the loss of its disk. Every level must be met without it.
@@ -191,6 +194,8 @@ cluster:
   merkle_interval: {interval}
   exchange_interval: {interval}
   tombstone_grace: {grace}
+  tombstone_expiry: {expiry}
+  skew_protection: {skew_protection}
   request_timeout: 400ms
   heartbeat_interval: 100ms
   heartbeat_timeout: 400ms
