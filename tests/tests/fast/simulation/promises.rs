@@ -86,6 +86,16 @@ fn a_wrong_clock_loses_acknowledged_writes_only_without_the_protection() {
 }
 
 #[test]
+fn raised_timestamps_break_no_guarantee_at_any_level() {
+    let faults = "kinds: [clock: {nodes: one, offset: 2s, for: 3s}, links: {jitter: 40ms, for: 5s}]";
+    for level in ["one", "quorum"] {
+        let workload =
+            format!("register: {{keys: 2, key_life: 2s, mix: {{read: 60, write: 40}}, write_level: {level}}}");
+        assert_exit(0, &campaign("nodes: 3", &workload, faults), "--seeds 10");
+    }
+}
+
+#[test]
 fn a_sticky_client_forgets_unrepaired_reads_of_other_replicas() {
     let workload = "register: {keys: 10, sticky: 6, rate: 150, read_level: two, write_level: one}";
     let faults = "kinds: [partition: {shapes: [isolate-one, bridge], for: 1s}]";

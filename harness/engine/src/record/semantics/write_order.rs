@@ -12,6 +12,7 @@ use hearsay_support::NS_PER_MS;
 use hearsay_workloads::DataKind;
 
 use crate::record::{Observation, final_reads_from};
+use crate::schedule::all_nodes;
 
 /// The longest injection of a clock fault. The recorded fault begins once the skew is confirmed.
 const INJECTION_MAX: u64 = 10_000 * NS_PER_MS;
@@ -71,7 +72,7 @@ pub(super) fn clock_faults(plan: &Plan, case: &Case) -> Vec<ClockFault> {
     plan.faults.iter().filter_map(clock_fault).collect()
 }
 
-/// Returns the clock faults of each Hearsay node that had any, if the run has stored their times.
+/// Returns the clock faults that can reach the timestamps of each Hearsay node, if the run has stored their times.
 pub(crate) fn clocks_by_node(plan: &Plan, case: &Case, semantics: &Semantics) -> Option<BTreeMap<u16, Semantics>> {
     if !plan.abilities().has_known_protocol || case.phases.is_empty() {
         return None;
@@ -85,8 +86,13 @@ pub(crate) fn clocks_by_node(plan: &Plan, case: &Case, semantics: &Semantics) ->
 
     let mut by_node = BTreeMap::<u16, Semantics>::new();
     for (skews, fault) in skews.zip(&semantics.clock_faults) {
-        for skew in skews {
-            by_node.entry(skew.node.0).or_default().clock_faults.push(*fault);
+        for node in all_nodes(plan) {
+            if skews.iter().any(|skew| skew.node == node) {
+                by_node.entry(node.0).or_default().clock_faults.push(*fault);
+            } else if plan.cluster.skew_protection {
+                // The node raises its timestamps above those of a fast clock.
+                by_node.entry(node.0).or_default().clock_faults.push(ClockFault { behind: 0, ..*fault });
+            }
         }
     }
     Some(by_node)
@@ -110,9 +116,10 @@ pub(super) fn lowest_versions(plan: &Plan, case: &Case, semantics: &Semantics) -
         // The time 0 stands for every time before the run.
         let mut lowest = if time == 0 { 0 } else { start.saturating_add(time) };
 
-        // One process never uses a timestamp twice.
+        // One process never uses a timestamp twice, except that it raises those of each key separately.
+        let scope = (plan.cluster.skew_protection && !clocks.is_empty()).then(|| change.key.clone());
         if let Some((version, end)) = semantics.versions.get(change.index).zip(end) {
-            let (began, ended) = *first_uses.entry((node, version)).or_insert((change.invoked, end));
+            let (began, ended) = *first_uses.entry((node, scope, version)).or_insert((change.invoked, end));
             if ended < change.invoked && !has_restart(began, end) {
                 lowest = lowest.max(version.saturating_add(1));
             }
