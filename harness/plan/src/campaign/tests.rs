@@ -280,6 +280,8 @@ fn every_cluster_setting_can_be_set() {
   phi_threshold: 4
   digest_reads: false
   reconciliation: rateless
+  tombstone_expiry: timed
+  skew_protection: false
 ";
     let text = BASE.replace("  replication: 3\n", &format!("  replication: 3\n{settings}"));
     let campaign = parse("my.yaml", &text).expect("the campaign is valid");
@@ -315,6 +317,8 @@ fn every_cluster_setting_can_be_set() {
         phi_threshold: 4,
         digest_reads: false,
         reconciliation: hearsay_core::Reconciliation::Rateless,
+        tombstone_expiry: hearsay_core::TombstoneExpiry::Timed,
+        skew_protection: false,
         dissemination: None,
     };
     assert_eq!(campaign.cluster, expected);

@@ -74,7 +74,7 @@ fn a_fast_clock_orders_a_write_before_its_read() {
 #[test]
 fn a_wrong_clock_loses_acknowledged_writes_only_without_the_protection() {
     let workload = "register: {keys: 10, key_life: 1s, mix: {read: 40, write: 50, delete: 10}}";
-    for offset in ["1h", "-1h"] {
+    for offset in ["15m", "-15m"] {
         let faults = format!(
             "kinds: [clock: {{nodes: one, offset: {offset}, for: 3s}}, partition: {{shapes: halves, for: 2s}}]"
         );
