@@ -3,6 +3,7 @@
 
 use std::fmt::Display;
 
+use hearsay_checkers::record::Refusal;
 use hearsay_engine::ReplyError;
 use hearsay_plan::subject::Secret;
 use serde_json::Value;
@@ -43,4 +44,46 @@ pub(crate) fn excerpt(text: &str) -> String {
 /// Returns whether a value is an integer in a string, which a client program forgot to convert.
 pub(crate) fn is_quoted_integer(value: &Value) -> bool {
     value.as_str().is_some_and(|text| text.parse::<i64>().is_ok_and(|number| number.to_string() == text))
+}
+
+/// Redacts the reason of an operation that did not succeed.
+pub(crate) fn redacted_answer(answer: Answer) -> Answer {
+    let redact = |reason: String| {
+        let (mark, detail) = reason.split_at(mark_length(&reason));
+        format!("{mark}{}", Secret::redact_all(detail))
+    };
+    match answer {
+        Answer::Ok(value) => Answer::Ok(value),
+        Answer::Fail(reason) => Answer::Fail(redact(reason)),
+        Answer::Unknown(reason) => Answer::Unknown(redact(reason)),
+    }
+}
+
+/// Returns the length of the start of a reason that verdicts depend on. It must survive a secret such as `failed`.
+fn mark_length(reason: &str) -> usize {
+    use ReplyError::{BrokenConnection, ClientEnded, CorruptReply, MalformedResult, NoResponse, Unsupported};
+    let errors = [CorruptReply, MalformedResult, NoResponse, ClientEnded, BrokenConnection, Unsupported];
+    let errors = errors.map(|error| error.encode(""));
+    let words = ["unsupported", "not-sent", "not sent", "could not connect"];
+    let refusals = [Refusal::Mismatch.code(), Refusal::Absent.code()];
+
+    let mut marks = errors.iter().map(String::as_str).chain(words).chain(refusals);
+    let is_at_start = |mark: &&str| reason.get(..mark.len()).is_some_and(|start| start.eq_ignore_ascii_case(mark));
+    marks.find(is_at_start).map_or(0, str::len)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_reason_keeps_its_mark_even_if_that_contains_a_secret() {
+        let directory = tempfile::tempdir().unwrap();
+        let subject = "subject: a\nstart: [a]\nenvironment: {A_TOKEN: precondition}";
+        std::fs::write(directory.path().join("a.yaml"), subject).unwrap();
+        hearsay_plan::subject::load("a.yaml", directory.path()).unwrap();
+
+        let answer = redacted_answer(Answer::Fail(Refusal::Mismatch.error("saw precondition")));
+        assert_eq!(answer, Answer::Fail(Refusal::Mismatch.error("saw [redacted]")));
+    }
 }

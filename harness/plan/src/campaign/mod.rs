@@ -12,6 +12,7 @@ mod keys;
 pub(crate) mod load;
 pub mod overrides;
 mod parse;
+mod secrets;
 mod types;
 mod unused_keys;
 

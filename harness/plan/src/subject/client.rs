@@ -7,7 +7,8 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::secrets::{PasswordSource, Secret};
+use super::password::PasswordSource;
+use super::secrets::Secret;
 use super::{Command, MaelstromNetwork};
 
 const ALLOWED: &str =

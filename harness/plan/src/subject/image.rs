@@ -2,7 +2,7 @@
 
 use std::path::{Component, Path};
 
-use super::secrets::PLACEHOLDER_PREFIX;
+use super::secrets::placeholder::PLACEHOLDER_PREFIX;
 use super::{Role, Subject};
 
 /// The first word of a command on the clients' network that runs a program of the node's image.

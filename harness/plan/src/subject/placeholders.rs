@@ -6,7 +6,7 @@
 use hearsay_faults::reading::join;
 
 use super::place::node_named;
-use super::secrets::LITERAL_BRACE;
+use super::secrets::placeholder::LITERAL_BRACE;
 use super::{PLACEHOLDERS, Place, SecretError, Subject};
 
 /// The placeholders whose names a parameter cannot have. This list never grows, because existing

@@ -30,7 +30,8 @@ impl Ready {
     /// Returns an error message if the checks under `key` could never pass.
     pub(super) fn problem(&self, key: &str) -> Option<String> {
         // A secret hides part of a text that was checked when the campaign was loaded.
-        let is_complete = |text: &str| !text.contains(&format!("{{{}", super::secrets::PLACEHOLDER_PREFIX));
+        let is_complete =
+            |text: &str| !text.contains(&format!("{{{}", super::secrets::placeholder::PLACEHOLDER_PREFIX));
         match (&self.tcp, &self.http, self.status) {
             (Some(address), ..) if !address.contains(':') && is_complete(address) => {
                 Some(format!("the address `{address}` in `{key}.tcp` has no port\nhelp: write \"{{address}}:PORT\""))

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use super::secrets::placeholder::split_at_placeholders;
 use super::{Client, Command, CustomFault, LeaderQuery, Ready, Rejoin, Role, Subject, Upgrade};
 
 /// Mutable references to the texts of a subject, each with the key that contains it.
@@ -180,26 +181,6 @@ fn replace_in(text: &str, mut value: impl FnMut(&str) -> Option<String>) -> Stri
         result += replacement.as_deref().unwrap_or(part);
     }
     result
-}
-
-/// Splits a text into parts, each with whether it has the form of a placeholder. `${name}` does not, because it is a
-/// shell variable.
-pub(super) fn split_at_placeholders(text: &str) -> Vec<(&str, bool)> {
-    let is_in_name = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "_-.".contains(letter);
-    let mut parts = Vec::new();
-    let mut copied = 0;
-    for (open, _) in text.match_indices('{').filter(|(open, _)| !text[..*open].ends_with('$')) {
-        let rest = &text[open + 1..];
-        let length = rest.find(|letter| !is_in_name(letter)).unwrap_or(rest.len());
-        if length > 0 && rest[length..].starts_with('}') {
-            let end = open + length + 2;
-            parts.extend([(&text[copied..open], false), (&text[open..end], true)]);
-            copied = end;
-        }
-    }
-    parts.push((&text[copied..], false));
-    parts.retain(|(part, _)| !part.is_empty());
-    parts
 }
 
 #[cfg(test)]

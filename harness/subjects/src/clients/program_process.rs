@@ -17,8 +17,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::Answer;
 use crate::group::Group;
-use crate::redaction::redacted_answer;
-use crate::replies::corrupt;
+use crate::replies::{corrupt, redacted_answer};
 
 /// The maximum length of a response, in bytes.
 const LINE_BYTES_MAX: usize = 64 << 20;

@@ -6,7 +6,7 @@ use hearsay_core::NodeId;
 
 use super::Session;
 use crate::Answer;
-use crate::redaction::redacted_answer;
+use crate::replies::redacted_answer;
 use crate::request::Request;
 
 /// A session whose errors contain no secret.

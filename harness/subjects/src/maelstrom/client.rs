@@ -63,7 +63,7 @@ impl Session for MaelstromSession {
                 }
             }
         }
-        .map(crate::redaction::redacted_answer)
+        .map(crate::replies::redacted_answer)
         .boxed()
     }
 

@@ -9,15 +9,18 @@ use super::clients::read_text;
 
 /// Prints its secrets, leaves them in its data, and starts only if it has received them.
 const SERVER: &str = r#"
-import os, socket, sys
+import contextlib, os, socket, sys
 secrets = " ".join([sys.argv[2], *(os.environ[name] for name in ["DB_PASSWORD", "JOIN_CODE", "CI_TOKEN"])])
 print("starting with", secrets, flush=True)
 assert secrets == "made-up-option made-up-subject made-up-declared made-up-inherited"
 for name, end in [("text", ""), ("binary", "\0")]:
     open(f"{sys.argv[1]}/{name}", "w").write(secrets + end)
 listener = socket.create_server(("", 7000))
+listener.settimeout(0.1)
 while True:
-    listener.accept()[0].close()
+    print("tick", flush=True)
+    with contextlib.suppress(TimeoutError):
+        listener.accept()[0].close()
 "#;
 
 const CHECK: &str = r#"
@@ -38,11 +41,13 @@ start: [python3, server.py, '{data}', '{api_token}']
 ready: {tcp: '{address}:7000'}
 ";
 
+/// A run with a trigger on log lines opens its logs before it starts the cluster.
 const CAMPAIGN: &str = "
 campaign: leaky
 subject: subject.yaml
 workload: {command: {check: [sh, check.sh, '{api_token}']}}
-phases: {warmup: 500ms}
+phases: {warmup: 500ms, faults: 2s, healed: 500ms}
+faults: {between: 500ms, kinds: [crash: {nodes: one, for: 500ms, when: {log: tick}}]}
 ";
 
 fn assert_no_secret(directory: &Path) {
@@ -78,10 +83,7 @@ fn a_failed_run_reveals_no_secret_and_its_replay_asks_for_the_missing_one() {
         .expect_output("rejected [redacted]");
     assert!(place.latest().join("data/n1/binary").exists());
 
-    // A run that records events, as those of `explore` do, opens its logs before it starts the cluster.
-    let plan = place.read("store/latest/plan.yaml");
-    place.file("plan.yaml", &plan.replace("\noperations:", "\nrecord_events: true\noperations:"));
-    let replay = "run --plan plan.yaml";
+    let replay = "run --plan store/latest/plan.yaml";
     run(replay, &[]).expect_code(64).expect_output("export HEARSAY_SECRET_API_TOKEN");
     run(replay, &[("HEARSAY_SECRET_API_TOKEN", "made-up-option")]).expect_code(1).expect_output("rejected [redacted]");
     assert_no_secret(&place.path().join("store"));

@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::{VariableError, Variables};
+use super::{FILE_SIZE_MAX, VariableError, Variables};
 use crate::inputs;
-use crate::subject::load::FILE_SIZE_MAX;
 
 /// A file with lines of the form `NAME=VALUE`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -37,7 +37,7 @@ impl Secret {
     }
 
     /// Adds the secret to those in use. Options that contain it are printed with `placeholder`.
-    pub(super) fn mark_in_use(&self, placeholder: Option<&str>) {
+    pub(in crate::subject) fn mark_in_use(&self, placeholder: Option<&str>) {
         let mut in_use = in_use();
         let placeholder = placeholder.map(str::to_owned);
         if let Some((_, known)) = in_use.secrets.iter_mut().find(|(other, _)| other == self) {
@@ -51,14 +51,14 @@ impl Secret {
         sort_longest_first(&mut in_use.spellings);
     }
 
-    pub(super) fn mark_in_use_if_distinctive(&self) {
+    pub(in crate::subject) fn mark_in_use_if_distinctive(&self) {
         if self.is_distinctive() {
             self.mark_in_use(None);
         }
     }
 }
 
-pub(super) fn mark_parameter(name: &str, is_secret: bool) {
+pub(in crate::subject) fn mark_parameter(name: &str, is_secret: bool) {
     *in_use().parameters.entry(name.to_owned()).or_default() |= is_secret;
 }
 

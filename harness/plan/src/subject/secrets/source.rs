@@ -3,14 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use hearsay_faults::reading::{Node, Value};
+use hearsay_faults::reading::{Node, Place, Value};
 use serde::{Deserialize, Serialize};
 
-use super::conceal::scalar_text;
-use super::{EnvFile, Secret, VariableError, Variables};
+use super::placeholder::split_at_placeholders;
+use super::{EnvFile, FILE_SIZE_MAX, Secret, VariableError, Variables};
 use crate::inputs;
-use crate::subject::load::FILE_SIZE_MAX;
-use crate::subject::texts::split_at_placeholders;
 
 /// The origin of a secret. With no key at all, only the variable `HEARSAY_SECRET_NAME` supplies the value.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,35 +16,35 @@ use crate::subject::texts::split_at_placeholders;
 pub struct SecretSource {
     /// The variable that has the value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) variable: Option<String>,
+    pub(in crate::subject) variable: Option<String>,
     /// The files that define `variable`, instead of the environment.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) env_files: Vec<EnvFile>,
+    pub(in crate::subject) env_files: Vec<EnvFile>,
     /// Whether the subject does without `variable` if it is not set. Loading the subject decides this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) optional: bool,
+    pub(in crate::subject) optional: bool,
     /// A text whose variables are expanded. Its defaults may be secret, so a loaded subject refers to it by `key`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) expand: Option<String>,
+    pub(in crate::subject) expand: Option<String>,
     /// The file that has the value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) file: Option<PathBuf>,
+    pub(in crate::subject) file: Option<PathBuf>,
     /// The path of the value in that YAML file, such as `/environment/DB_PASSWORD`. A number after the path of a
     /// string selects a part between its placeholders.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) key: Option<String>,
+    pub(in crate::subject) key: Option<String>,
     /// The variables that contributed to the value when the subject was loaded. Without them, a replay would silently
     /// use another value.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(super) needs: BTreeSet<String>,
+    pub(in crate::subject) needs: BTreeSet<String>,
     /// The value that an option has given to this process.
     #[serde(skip)]
-    pub(super) given: Option<Secret>,
+    pub(in crate::subject) given: Option<Secret>,
 }
 
 /// The reason why a source has no value.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Unavailable {
+pub(in crate::subject) enum Unavailable {
     #[error("plans and reports do not store its value")]
     NoSource,
     #[error("{} no longer has the key {key}", file.display())]
@@ -58,16 +56,21 @@ pub(super) enum Unavailable {
 }
 
 /// The start of the key of a text that a subject file has under `expand`.
-pub(super) const TEMPLATE_KEY: &str = "/secret_sources/";
+pub(in crate::subject) const TEMPLATE_KEY: &str = "/secret_sources/";
 
 /// Returns the environment variable that takes precedence over the source of a secret.
-pub(super) fn variable_for(id: &str) -> String {
+pub(in crate::subject) fn variable_for(id: &str) -> String {
     format!("HEARSAY_SECRET_{}", id.to_ascii_uppercase())
 }
 
 impl SecretSource {
     /// Reads the value. Relative paths start at `directory`.
-    pub(super) fn read(&self, id: &str, variables: &mut Variables, directory: &Path) -> Result<Secret, Unavailable> {
+    pub(in crate::subject) fn read(
+        &self,
+        id: &str,
+        variables: &mut Variables,
+        directory: &Path,
+    ) -> Result<Secret, Unavailable> {
         if let Some(secret) = self.given.clone().or_else(|| variables.get(&variable_for(id)).map(Secret)) {
             return Ok(secret);
         }
@@ -96,25 +99,25 @@ impl SecretSource {
         Ok(Secret(value))
     }
 
-    pub(super) fn is_template(&self) -> bool {
+    pub(in crate::subject) fn is_template(&self) -> bool {
         self.expand.is_some() || self.key.as_ref().is_some_and(|key| key.starts_with(TEMPLATE_KEY))
     }
 
     /// Returns whether the value comes from variables or from a file of its own, and so may be an ordinary setting.
-    pub(super) fn is_reference(&self) -> bool {
+    pub(in crate::subject) fn is_reference(&self) -> bool {
         self.variable.is_some() || self.is_template() || self.is_entire_file()
     }
 
-    pub(super) fn is_entire_file(&self) -> bool {
+    pub(in crate::subject) fn is_entire_file(&self) -> bool {
         self.file.is_some() && self.key.is_none()
     }
 
     /// Returns whether only `HEARSAY_SECRET_NAME` can supply the value to a replay.
-    pub(super) fn is_empty(&self) -> bool {
+    pub(in crate::subject) fn is_empty(&self) -> bool {
         self.variable.is_none() && self.expand.is_none() && self.file.is_none()
     }
 
-    pub(super) fn problem(&self, id: &str) -> Option<String> {
+    pub(in crate::subject) fn problem(&self, id: &str) -> Option<String> {
         let origins = [self.variable.is_some(), self.expand.is_some(), self.file.is_some()];
         let (problem, help) = if origins.into_iter().filter(|is_set| *is_set).count() > 1 {
             ("has more than one of `variable`, `expand` and `file`", "keep one of them")
@@ -149,7 +152,7 @@ fn read_key(text: &str, key: &str) -> Option<String> {
 }
 
 /// Returns the path of the first key in a YAML document that has this name and value.
-pub(super) fn find_key(node: &Node, text: &str, name: &str, value: &str) -> Option<String> {
+pub(in crate::subject) fn find_key(node: &Node, text: &str, name: &str, value: &str) -> Option<String> {
     let below = |step: &str, child: &Node| Some(format!("/{step}{}", find_key(child, text, name, value)?));
     match &node.value {
         Value::Map(entries) => entries.iter().find_map(|(key, child)| {
@@ -158,5 +161,25 @@ pub(super) fn find_key(node: &Node, text: &str, name: &str, value: &str) -> Opti
         }),
         Value::List(items) => items.iter().enumerate().find_map(|(index, item)| below(&index.to_string(), item)),
         _ => None,
+    }
+}
+
+/// Returns a string, or a number or a boolean as the document `text` spells it, so that a version such as `1.10` does
+/// not become `1.1`.
+pub(crate) fn scalar_text(node: &Node, text: &str) -> Option<String> {
+    let spelling = || {
+        let Place { line, column } = node.place;
+        let index = |position: u64| usize::try_from(position.checked_sub(1)?).ok();
+        let rest = text.lines().nth(index(line)?)?.chars().skip(index(column)?);
+        let is_in_word = |letter: &char| letter.is_ascii_alphanumeric() || "+-._".contains(*letter);
+        let word: String = rest.take_while(is_in_word).collect();
+        (Node::parse(&word).ok()?.value == node.value).then_some(word)
+    };
+    match &node.value {
+        Value::Text(text) => Some(text.clone()),
+        Value::Bool(flag) => spelling().or_else(|| Some(flag.to_string())),
+        Value::Integer(number) => spelling().or_else(|| Some(number.to_string())),
+        Value::Float(number) => spelling().or_else(|| Some(number.to_string())),
+        Value::Null | Value::List(_) | Value::Map(_) => None,
     }
 }

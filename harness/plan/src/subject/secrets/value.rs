@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Deserialize;
 
-use crate::subject::texts::split_at_placeholders;
+use super::placeholder::split_at_placeholders;
 
 /// Values that switch a feature on or off. They are not secret under any name.
 const SWITCHES: [&str; 14] =
@@ -19,7 +19,7 @@ const UNIQUE_CHARS_MIN: usize = 16;
 /// A secret. Its `Debug` output is redacted, and it cannot be displayed or serialized.
 #[derive(Clone, PartialEq, Eq, Deserialize)]
 #[serde(transparent)]
-pub struct Secret(pub(super) String);
+pub struct Secret(pub(in crate::subject) String);
 
 impl Secret {
     /// The text that replaces a secret in output.
@@ -43,7 +43,7 @@ impl Secret {
 
     /// Returns whether texts are searched for the value. Replacing `db` or `5432` everywhere would
     /// make the output unreadable, and would reveal the value anyway.
-    pub(super) fn is_distinctive(&self) -> bool {
+    pub(in crate::subject) fn is_distinctive(&self) -> bool {
         let text = self.0.trim();
         let is_mixed = !text.chars().all(char::is_alphabetic) && !text.chars().all(char::is_numeric);
         !self.is_switch() && text.chars().count() >= if is_mixed { MIXED_CHARS_MIN } else { PLAIN_CHARS_MIN }
@@ -158,7 +158,7 @@ fn replace_once(text: &str, secret: &str, marker: &str) -> String {
 }
 
 /// Replaces `from` with `to`, except after `$` or `${`, where a shell expects the name of a variable.
-pub(super) fn replace_outside_variables(text: &str, from: &str, to: &str) -> String {
+pub(in crate::subject) fn replace_outside_variables(text: &str, from: &str, to: &str) -> String {
     let is_variable = |start: usize| text[..start].ends_with('$') || text[..start].ends_with("${");
     let mut result = String::new();
     let mut copied = 0;

@@ -88,9 +88,9 @@ impl<'a> TemplatePart<'a> {
 /// The variables that a text can refer to. They may be secret, so the type has no `Debug`.
 #[derive(Clone, Default)]
 pub struct Variables {
-    pub(super) values: BTreeMap<String, String>,
+    pub(in crate::subject) values: BTreeMap<String, String>,
     /// The variables that were set when they were looked up.
-    pub(super) used: BTreeMap<String, String>,
+    pub(in crate::subject) used: BTreeMap<String, String>,
 }
 
 impl Variables {

@@ -7,10 +7,9 @@ use std::path::{Path, PathBuf};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 
-use super::value::replace_outside_variables;
-use super::{Secret, SecretError};
-use crate::subject::load::FILE_SIZE_MAX;
-use crate::subject::{Client, PLACEHOLDERS, Subject};
+use super::load::FILE_SIZE_MAX;
+use super::secrets::replace_outside_variables;
+use super::{Client, PLACEHOLDERS, Secret, SecretError, Subject};
 
 pub(super) const PLACEHOLDER: &str = "{password}";
 /// The variable that supplies the password of a plan whose subject file is not available.
@@ -18,7 +17,7 @@ pub(super) const FALLBACK_VARIABLE: &str = "HEARSAY_PASSWORD";
 
 /// The place from which a password is read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::subject) enum PasswordSource {
+pub(super) enum PasswordSource {
     /// The key `password`.
     Literal(Secret),
     /// The key `password_env`.
@@ -97,7 +96,7 @@ impl Subject {
     }
 
     /// Replaces a literal password with a reference to `file`, from which the subject was read.
-    pub(in crate::subject) fn refer_to_password_in(&mut self, file: &Path) {
+    pub(super) fn refer_to_password_in(&mut self, file: &Path) {
         if let Client::Configured(client) = &mut self.client
             && let Some(source @ PasswordSource::Literal(_)) = &mut client.password
         {

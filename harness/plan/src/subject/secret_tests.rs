@@ -7,11 +7,10 @@ use std::path::Path;
 use hearsay_core::NodeId;
 use tempfile::TempDir;
 
-use super::names::is_conventional;
-use super::{EnvFile, Secret, Variables};
+use super::secrets::is_conventional;
+use super::{EnvFile, Place, Secret, Subject, Variables};
 use crate::campaign::overrides::{Axis, Override, combinations};
 use crate::campaign::{Campaign, load_with};
-use crate::subject::{Place, Subject};
 use crate::{Plan, make_plan};
 
 const WORKLOAD: &str = "workload: {command: {check: [check]}}\nphases: {warmup: 1s}\n";

@@ -1,63 +1,27 @@
-//! Replaces the secrets in a subject and a campaign with placeholders, and records their sources.
+//! Replaces the secrets in a subject with placeholders, and records their sources.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::path::{Path, PathBuf};
 
-use hearsay_faults::reading::{Node, Place, Value};
-use hearsay_workloads::WorkloadSpec;
+use hearsay_faults::reading::Node;
 
-use super::fill::{id_in, placeholder_for};
+use super::load::FILE_SIZE_MAX;
 use super::password::PLACEHOLDER;
-use super::source::{TEMPLATE_KEY, find_key, variable_for};
-use super::{Secret, SecretError, SecretSource, secret_id};
-use crate::campaign::Campaign;
+use super::secrets::placeholder::{id_in, numbered, placeholder_for, replace_literal_parts, split_at_placeholders};
+use super::secrets::source::{TEMPLATE_KEY, find_key, variable_for};
+use super::texts::Texts;
+use super::{Secret, SecretError, SecretSource, Subject, Variables, secret_id};
 use crate::inputs;
-use crate::script::Task;
-use crate::subject::Subject;
-use crate::subject::load::FILE_SIZE_MAX;
-use crate::subject::texts::{Texts, split_at_placeholders};
 
 /// The keys with the paths and the user of a container. They must agree with each other, so they stay as they are even
 /// if a variable such as `TLS_PRIVATE_KEY` has the same value.
 const CONTAINER_KEYS: [&str; 9] =
     ["data_mount", "volumes", "mounts", "shared_volumes", "tmpfs", "no_copy", "read_only", "working_dir", "user"];
 
-impl Campaign {
-    /// Removes all secrets from the campaign. A replay reads a value again from the first of `files` that has it.
-    pub(crate) fn with_secrets_concealed(mut self, files: &[PathBuf]) -> Campaign {
-        let Some(subject) = &mut self.subject else { return self };
-        let steps = self.script.iter_mut().flat_map(|script| &mut script.steps);
-        let mut changes = Vec::from_iter(steps.filter_map(|step| match &mut step.task {
-            Task::Configure { parameters, .. } => Some(parameters),
-            _ => None,
-        }));
-        subject.conceal_named_values(&mut changes, files);
-
-        let mut texts = Vec::from_iter(changes.into_iter().flat_map(|parameters| parameters.values_mut()));
-        if let WorkloadSpec::Command(command) = &mut self.workload {
-            let programs = command.spec.run.iter_mut().chain(&mut command.spec.check);
-            texts.extend(programs.flat_map(|program| program.iter_mut().skip(1)));
-        }
-        for (secret, placeholder) in subject.secrets_with_placeholders() {
-            if !subject.is_searched_for(&secret, &placeholder) {
-                continue;
-            }
-            secret.mark_in_use(Some(&placeholder));
-            subject.conceal(&secret, &placeholder);
-            for text in &mut texts {
-                **text = secret.conceal(text, &placeholder);
-            }
-            let patterns = self.log_patterns.forbidden.iter_mut().chain(&mut self.log_patterns.allowed);
-            secret.conceal_in_patterns(patterns, &placeholder);
-        }
-        self
-    }
-}
-
 impl Subject {
     /// Reads the env files and the optional variables of a subject that was just read from `file`.
-    pub(in crate::subject) fn resolve_references(&mut self, file: &Path) -> Result<(), SecretError> {
+    pub(super) fn resolve_references(&mut self, file: &Path) -> Result<(), SecretError> {
         let of_roles = self.roles.iter_mut().map(|(_, role)| (&mut role.env_files, &mut role.environment));
         let mut scopes = Vec::from_iter([(&mut self.env_files, &mut self.environment)].into_iter().chain(of_roles));
         scopes.retain(|(env_files, _)| !env_files.is_empty());
@@ -66,7 +30,7 @@ impl Subject {
         }
 
         let dotenv = self.dotenv.as_ref().map(|path| self.folder.join(path));
-        let mut variables = super::Variables::of_process(dotenv.as_deref())?;
+        let mut variables = Variables::of_process(dotenv.as_deref())?;
         for (env_files, environment) in scopes {
             let env_files = mem::take(env_files);
             for name in variables.read_files(&env_files, &self.folder)?.into_keys() {
@@ -150,6 +114,18 @@ impl Subject {
         }
     }
 
+    /// Conceals the copies of the secrets in other texts. Returns the secrets that were searched for, each with its
+    /// placeholder.
+    pub(crate) fn conceal_copies(&mut self) -> Vec<(Secret, String)> {
+        let mut secrets = self.secrets_with_placeholders();
+        secrets.retain(|(secret, placeholder)| self.is_searched_for(secret, placeholder));
+        for (secret, placeholder) in &secrets {
+            secret.mark_in_use(Some(placeholder));
+            self.conceal(secret, placeholder);
+        }
+        secrets
+    }
+
     /// Returns whether an equal text elsewhere in the campaign is a copy of the secret, and no coincidence.
     fn is_searched_for(&self, secret: &Secret, placeholder: &str) -> bool {
         let Some(id) = id_in(placeholder.trim_matches(['{', '}'])) else { return placeholder == PLACEHOLDER };
@@ -158,7 +134,7 @@ impl Subject {
     }
 
     /// Conceals the values of the secret parameters and variables. `changes` are the parameters of a scenario's steps.
-    fn conceal_named_values(&mut self, changes: &mut [&mut BTreeMap<String, String>], files: &[PathBuf]) {
+    pub(crate) fn conceal_named_values(&mut self, changes: &mut [&mut BTreeMap<String, String>], files: &[PathBuf]) {
         self.mark_secrets_in_use();
         let secret_parameters = self.secret_parameters();
         let names = self.clone();
@@ -205,50 +181,6 @@ impl Subject {
     }
 }
 
-/// Returns the value of a secret parameter as a replay command shows it, with the placeholder of the secret `id`.
-pub(crate) fn conceal_parameter(id: &str, value: &str) -> String {
-    let mut number = 0;
-    replace_literal_parts(value, |_, _| {
-        number += 1;
-        placeholder_for(&numbered(id, number))
-    })
-}
-
-/// Returns a string, or a number or a boolean as the document `text` spells it, so that a version such as `1.10` does
-/// not become `1.1`.
-pub(crate) fn scalar_text(node: &Node, text: &str) -> Option<String> {
-    let spelling = || {
-        let Place { line, column } = node.place;
-        let index = |position: u64| usize::try_from(position.checked_sub(1)?).ok();
-        let rest = text.lines().nth(index(line)?)?.chars().skip(index(column)?);
-        let is_in_word = |letter: &char| letter.is_ascii_alphanumeric() || "+-._".contains(*letter);
-        let word: String = rest.take_while(is_in_word).collect();
-        (Node::parse(&word).ok()?.value == node.value).then_some(word)
-    };
-    match &node.value {
-        Value::Text(text) => Some(text.clone()),
-        Value::Bool(flag) => spelling().or_else(|| Some(flag.to_string())),
-        Value::Integer(number) => spelling().or_else(|| Some(number.to_string())),
-        Value::Float(number) => spelling().or_else(|| Some(number.to_string())),
-        Value::Null | Value::List(_) | Value::Map(_) => None,
-    }
-}
-
-/// Replaces the text between the placeholders of a secret value, except for separators, ports and switches.
-/// `replace` receives the index of each such part.
-pub(super) fn replace_literal_parts(value: &str, mut replace: impl FnMut(usize, &str) -> String) -> String {
-    let mut result = String::new();
-    for (index, (part, is_placeholder)) in split_at_placeholders(value).into_iter().enumerate() {
-        let is_separator = part != value && part.len() <= ":65535".len() && !part.contains(char::is_alphabetic);
-        if is_placeholder || is_separator || Secret(part.to_owned()).is_switch() {
-            result += part;
-        } else {
-            result += &replace(index, part);
-        }
-    }
-    result
-}
-
 /// Finds the file and the key from which a parameter or a variable has its value.
 fn locate(name: &str, value: &str, files: &[PathBuf]) -> Option<SecretSource> {
     files.iter().find_map(|file| {
@@ -266,8 +198,4 @@ fn add_source(sources: &mut BTreeMap<String, SecretSource>, stem: &str, source: 
     }
     sources.insert(numbered(stem, number), source);
     placeholder_for(&numbered(stem, number))
-}
-
-fn numbered(stem: &str, number: usize) -> String {
-    if number == 1 { stem.to_owned() } else { format!("{stem}_{number}") }
 }

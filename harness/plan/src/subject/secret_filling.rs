@@ -3,17 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use super::conceal::replace_literal_parts;
 use super::password::{FALLBACK_VARIABLE, PLACEHOLDER};
-use super::source::variable_for;
-use super::{Secret, SecretSource, VariableError, Variables, in_use};
-use crate::subject::Subject;
-use crate::subject::texts::split_at_placeholders;
+use super::secrets::mark_parameter;
+use super::secrets::placeholder::{
+    LITERAL_BRACE, PLACEHOLDER_PREFIX, id_in, placeholder_for, replace_literal_parts, split_at_placeholders,
+};
+use super::secrets::source::variable_for;
+use super::{Secret, SecretSource, Subject, VariableError, Variables};
 
-/// The start of the name of a secret's placeholder.
-pub(in crate::subject) const PLACEHOLDER_PREFIX: &str = "secret.";
-/// The name of the placeholder for a `{` in `files`, where `{brace}` is ordinary text.
-pub(in crate::subject) const LITERAL_BRACE: &str = "literal.brace";
 /// The keys in which no placeholder is expanded after the secrets.
 const FINAL_KEYS: [&str; 5] = ["requires", "version", "image", "mounts", "user"];
 
@@ -72,10 +69,6 @@ fn describe_unavailable(secrets: &[(String, String)]) -> String {
     secrets.iter().map(describe).collect::<Vec<_>>().join("\nerror: ")
 }
 
-pub(super) fn placeholder_for(id: &str) -> String {
-    format!("{{{PLACEHOLDER_PREFIX}{id}}}")
-}
-
 impl Subject {
     /// Returns a sentence that names the secrets which a replay must be given, if there are any.
     pub fn secrets_for_replay(&self) -> Option<String> {
@@ -101,7 +94,7 @@ impl Subject {
     }
 
     /// Returns a copy in which all secrets are filled in. The copy must not be stored or printed.
-    pub(in crate::subject) fn with_secrets_filled_in(&self) -> Result<Subject, SecretError> {
+    pub(super) fn with_secrets_filled_in(&self) -> Result<Subject, SecretError> {
         self.mark_secrets_in_use();
         let mut subject = self.clone().with_password_filled_in()?;
         if self.secret_sources.is_empty() {
@@ -162,7 +155,7 @@ impl Subject {
     pub(crate) fn mark_secrets_in_use(&self) {
         let secret_parameters = self.secret_parameters();
         for name in self.parameters.keys() {
-            in_use::mark_parameter(name, secret_parameters.contains(name));
+            mark_parameter(name, secret_parameters.contains(name));
         }
 
         let mut subject = self.clone();
@@ -229,11 +222,6 @@ impl Subject {
         let names = own.chain(&source.needs).cloned().chain([variable_for(id)]);
         names.filter(|name| std::env::var_os(name).is_some()).collect()
     }
-}
-
-/// Returns the name of the secret for the name of a placeholder.
-pub(super) fn id_in(name: &str) -> Option<&str> {
-    name.strip_prefix(PLACEHOLDER_PREFIX).map(|id| id.strip_suffix("...").unwrap_or(id))
 }
 
 /// Replaces the placeholders of secrets. Unlike others, they also follow a `$`, because no shell variable has a dot.
