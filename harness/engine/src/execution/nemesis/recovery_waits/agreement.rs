@@ -47,32 +47,47 @@ impl<'a> Nemesis<'a> {
         let stops_all = ActiveFaults::combined(faults.iter().copied()).down.len() >= self.probe.members().len();
         let stops_nodes = faults.into_iter().any(|fault| may_stop_nodes(self.plan, fault));
         let is_first = self.ledger.reports.is_empty();
-        let needs_fresh_polls = stops_all && !is_overlapped && !is_first;
-        if needs_fresh_polls {
-            self.await_fresh_polls(observer).await;
+        let healed = self.recovery_waits.healed;
+        let mut old = healed;
+        if stops_nodes && !is_overlapped && !is_first {
+            if stops_all {
+                self.await_fresh_polls(observer).await;
+                old = self.now();
+            } else if !observer.has_polled_since(healed) {
+                self.wait_until(self.begin_wait(0), POLL_WAIT_MAX, |_| observer.has_polled_since(healed)).await;
+                old = self.now();
+            }
         }
-
-        let old = self.recovery_waits.healed.max(self.now().saturating_sub(DIFFERENCE_AGE_MIN));
-        let old = if needs_fresh_polls { self.now() } else { old };
-        let mut awaited = observer.seen_differences(stops_nodes.then_some(old));
-        if stops_nodes && self.ledger.injected.is_empty() {
-            // A node that has not answered since its restart may still differ.
-            awaited.extend(observer.differences_since(old));
-        }
-
+        let awaited = self.select_differences(observer, stops_nodes, old);
         self.await_differences(observer, awaited.clone(), gap_ms).await?;
 
         // The clients change a busy key even on a node that is cut off. Meanwhile, other keys can show the damage.
         if !awaited.is_empty() && !self.recovery_waits.has_lasting_difference {
             let are_equal = |_: &Self| observer.differences_since(u64::MAX).is_disjoint(&awaited);
             self.wait_until(self.begin_wait(0), WRITING_MIN, are_equal).await;
-            self.await_differences(observer, observer.seen_differences(None), gap_ms).await?;
+            let awaited = self.select_differences(observer, stops_nodes, old);
+            self.await_differences(observer, awaited, gap_ms).await?;
         }
         if is_first {
             self.recovery_waits.warmup_extension = self.waits.extension;
         }
         self.note_awaited(index);
         Ok(())
+    }
+
+    /// Returns the differences for which a fault waits. If it stops nodes, these include the unconfirmed differences
+    /// from before the time `old`, and those that slow polls have not confirmed within a second.
+    fn select_differences(&self, observer: &Observer<'_>, stops_nodes: bool, old: u64) -> BTreeSet<Difference> {
+        if !stops_nodes {
+            return observer.seen_differences(None);
+        }
+        let old = old.max(self.now().saturating_sub(DIFFERENCE_AGE_MIN));
+        let mut differences = observer.seen_differences(Some(old));
+        if self.ledger.injected.is_empty() {
+            // A node that has not answered since its restart may still differ.
+            differences.extend(observer.differences_since(old));
+        }
+        differences
     }
 
     /// Waits for some differences, and heals the active faults if these seem to prevent an agreement.
