@@ -566,7 +566,7 @@ fn an_element_of_a_busy_set_keeps_its_age_until_a_node_removes_it() {
 }
 
 #[test]
-fn a_restarted_node_owes_only_the_messages_after_it_has_rejoined() {
+fn a_restarted_node_differs_only_in_the_messages_after_it_has_rejoined() {
     let mut script = Script::new(Topic::Deliveries);
     script.round(100, [&[90], &[], &[90]]);
     assert_eq!(ages_of(&script, Contents::Messages), [(Difference::Message(90), 100)]);

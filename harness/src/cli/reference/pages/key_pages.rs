@@ -106,6 +106,7 @@ its alias.
              one argument for each node.\n\n";
     let placeholder = |(name, meaning): &(&str, &str)| [format!("`{{{name}}}`"), sentence(meaning)];
     text += &table(["Placeholder", "Value"], PLACEHOLDERS.iter().map(placeholder));
+    text += "`{secret.NAME}` stands for a [secret](secrets.md).\n\n";
     text += "## Built-in clients\n\nFor any other system, write a client program \
         that follows the [client protocol](client-protocol.md).\n\n";
     let clients = hearsay_subjects::CLIENTS.iter().map(|(name, about, _)| [format!("`{name}`"), (*about).to_owned()]);
