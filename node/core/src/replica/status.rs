@@ -90,6 +90,8 @@ impl Replica {
         self.node.now = now;
         let named = self.node.counters.named().into_iter().chain(self.repair.counters().named());
         let mut counters: BTreeMap<String, u64> = named.map(|(name, count)| (name.into(), count)).collect();
+        // Most clusters never have a wrong clock.
+        counters.retain(|name, count| *count > 0 || !matches!(name.as_str(), "writes_reordered" | "writes_misordered"));
         counters.extend(self.marks().hits().map(|(probe, count)| (format!("mark_{}", probe.name()), count)));
         if self.node.config.reconciliation == Reconciliation::Rateless {
             counters.extend(self.repair.rateless_counters().named().map(|(name, count)| (name.into(), count)));
