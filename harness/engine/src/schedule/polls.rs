@@ -110,8 +110,8 @@ pub(crate) fn checks_agreement(plan: &Plan) -> bool {
     has_model && checks_recovery(plan)
 }
 
-/// Returns the nanoseconds for which nodes that answer may differ without a fault, if the campaign has chosen that time.
-/// The default is only a minimum, which grows with the limit of a recovery.
+/// Returns the nanoseconds for which nodes that answer may differ without a fault, if the campaign has chosen that
+/// time. The default is only a minimum, which grows with the limit of a recovery.
 pub(crate) fn agreement_limit(plan: &Plan) -> Option<u64> {
     let limit_ms = plan.phases.converge_within_ms;
     (limit_ms != CONVERGE_WITHIN_DEFAULT_MS).then(|| DIFFERENCE_AGE_MIN.max(limit_ms * NS_PER_MS))

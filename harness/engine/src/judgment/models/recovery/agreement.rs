@@ -14,6 +14,9 @@ use crate::schedule::{Topic, checks_agreement};
 /// The kinds of violation to which the campaign's `converge_within` applies.
 pub(super) const CONVERGENCE_KINDS: [&str; 3] = ["replicas-differ", "missing-member", "former-member"];
 
+/// The percentage of lost time above which the repairs of sets and counters may fall behind.
+const STARVED_PERCENT: u64 = 10;
+
 /// The longest time after its last confirmation for which a difference is assumed to have lasted.
 const POLL_DELAY_MAX: u64 = SECOND;
 
@@ -32,6 +35,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
     }
 
     let delays = &run.records.delays;
+    let has_collections = Topic::from_plan(plan) == Some(Topic::Collections);
     let mut replay = Replay::of(run, plan);
     let mut doubtful = None;
     for observation in run.records.observations.iter().take_while(|it| it.time() < last.time.end) {
@@ -72,7 +76,11 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
                     doubtful.get_or_insert_with(|| damage(Some(Doubt::Delays)));
                 }
             } else if examination.deadline(start) < confirmed || (is_late && !is_disturbed()) {
-                return Some(damage(None));
+                // The polls of entire sets add to the load of a starved node, whose repairs may then never keep up.
+                if !has_collections || !delays.covers(start..confirmed, STARVED_PERCENT) {
+                    return Some(damage(None));
+                }
+                doubtful.get_or_insert_with(|| damage(Some(Doubt::Delays)));
             } else if is_late {
                 doubtful.get_or_insert_with(|| damage(Some(Doubt::Delays)));
             }
