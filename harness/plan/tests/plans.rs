@@ -201,7 +201,7 @@ fn the_plans_of_one_seed_are_pinned() {
         let plan = make_plan(&parse("pinned.yaml", campaign).expect("the campaign is valid"), 42);
         blake3::hash(plan.to_yaml().as_bytes()).to_hex().as_str()[..16].to_owned()
     };
-    assert_eq!(hash(PINNED), "ab3d7ee3cd49f366");
+    assert_eq!(hash(PINNED), "2fb751d734a6435b");
 }
 
 const PINNED: &str = "

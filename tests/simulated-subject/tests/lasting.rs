@@ -86,7 +86,12 @@ fn a_node_without_a_leader_must_not_serve_stale_reads() {
              read: {{key: x, via: n3}}]\nexpect: {{linearizable: holds}}"
         );
         run(&with_leader(), &steps).expect(AsExpected);
-        run(&with_bug(Bug::ReadsWithoutLeader, with_leader()), &steps).expect(Violation);
+
+        // The wait for the replicas would let the relayed write reach n1 before its final read.
+        let broken = with_bug(Bug::ReadsWithoutLeader, with_leader());
+        let mut plan = crate::cases::plan(&broken, &steps);
+        plan.expect.retain(|model, _| model == "linearizable" || model == "steps");
+        broken.run(&plan).unwrap().expect(Violation);
     }
 }
 

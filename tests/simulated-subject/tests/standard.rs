@@ -10,8 +10,10 @@ use hearsay_support::parallel;
 
 use crate::cases::milliseconds;
 
-/// The number of standard campaigns within which a bug must be caught.
-const ATTEMPTS: u64 = 3;
+/// The number of standard campaigns with an effect of a bug within which it must be caught.
+const ATTEMPTS: usize = 3;
+/// The number of seeds within which a bug must have an effect.
+const SEEDS_MAX: u64 = 8;
 
 fn threads() -> u64 {
     std::thread::available_parallelism().map_or(1, |count| count.get() as u64)
@@ -35,8 +37,8 @@ fn the_standard_campaign_passes_correct_stores() {
 fn the_standard_campaign_catches_each_bug() {
     let bugs = Bug::value_variants().to_vec();
     let is_caught = |bug: &Bug| {
-        let mut scores = (1..=ATTEMPTS).map(|seed| Score::of(brief_case(seed, BugChoice::Only(*bug))).unwrap());
-        scores.any(|score| score.had_effect && score.is_violation())
+        let scores = (1..=SEEDS_MAX).map(|seed| Score::of(brief_case(seed, BugChoice::Only(*bug))).unwrap());
+        scores.filter(|score| score.had_effect).take(ATTEMPTS).any(|score| score.is_violation())
     };
     let results = bugs.iter().zip(parallel::map(&bugs, threads(), is_caught));
     assert_eq!(Vec::from_iter(results.filter(|(_, is_caught)| !is_caught)), []);

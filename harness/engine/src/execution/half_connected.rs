@@ -13,9 +13,9 @@ use hearsay_core::NodeId;
 use hearsay_faults::HarnessResult;
 use hearsay_workloads::Expectation;
 
+use super::probe::half_connected::HalfConnected;
 use super::{Context, Observer};
 use crate::record::seconds;
-use crate::schedule::Loss;
 
 /// The pause between two probes of a node.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -24,29 +24,7 @@ const REFUSALS_MAX: u32 = 3;
 /// The models under which a successful read through any node must reflect every acknowledged write.
 const STRONG_MODELS: [&str; 3] = ["linearizable", "regular", "strict-serializable"];
 
-/// The state of the nodes that a fault has affected until the end.
-#[derive(Debug, Default)]
-pub(crate) struct HalfConnected {
-    pub(super) loss: Loss,
-    /// The number of replicas of a key, if the polls have shown it.
-    pub(super) copies: Option<usize>,
-    /// The nodes that are retained whenever they serve.
-    pub(super) candidates: BTreeSet<NodeId>,
-    /// The candidates that serve.
-    pub(super) serving: BTreeSet<NodeId>,
-    /// The candidates that get the operations of the workload until they stop serving.
-    pub(super) used: BTreeSet<NodeId>,
-    /// The time from which a write may have reached only a lost node.
-    pub(super) unreplicated_since: u64,
-    /// A note about the latest change of each node.
-    changes: BTreeMap<NodeId, String>,
-}
-
 impl HalfConnected {
-    pub(super) fn new(loss: Loss, copies: Option<usize>, unreplicated_since: u64) -> HalfConnected {
-        HalfConnected { loss, copies, unreplicated_since, ..HalfConnected::default() }
-    }
-
     /// Returns the affected nodes that stay members if the nodes in `serving` serve.
     pub(super) fn retained(&self, Context { plan, .. }: Context<'_>, serving: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         let mut servers = &self.loss.remaining | &self.loss.affected;

@@ -7,7 +7,8 @@ use hearsay_workloads::{Expectation, RECOVERY};
 
 use super::recovery::POLL_WAIT_MAX;
 use super::{AgreementWait, Deadline, Execution, Observer, Pace, ServiceWait};
-use crate::schedule::checks_agreement;
+use crate::schedule::polls::agreement_limit;
+use crate::schedule::{Topic, checks_agreement};
 
 /// The part of the healed phase that the recovery may use without extending the run.
 const SLACK_MAX: u64 = 500 * NS_PER_MS;
@@ -59,6 +60,11 @@ impl Execution<'_> {
             let polls = Deadline::after(self.environment, POLL_WAIT_MAX);
             self.continue_while(|| !observer.has_polled_since(recovered) && !polls.has_passed()).await;
             let wait = AgreementWait::begin(self.context(), observer, self.limit(), recovered);
+            if Topic::from_plan(self.plan) == Some(Topic::Replicas) && agreement_limit(self.plan).is_some() {
+                // A poll of all keys can take longer than the user's limit, so it could miss a late repair.
+                let seen = observer.differences_since(recovered);
+                self.continue_while(|| wait.continues(recovered, |difference| seen.contains(difference))).await;
+            }
             let is_lost_replica = |difference: &Difference| matches!(difference, Difference::Copies(_));
             self.continue_while(|| wait.continues(u64::MAX, is_lost_replica)).await;
             // Views need no operations.

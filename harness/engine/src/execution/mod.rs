@@ -43,7 +43,6 @@ use client::steps::{CommandEnd, Copies, NO_VALUE, StepRequest, StepResponse};
 use client::{CallError, FOREIGN_VALUE, Failover, decode_value, entries_of_node, looks_at_node};
 use deadline::{Clock, Deadline, Pauses};
 use environment::{Environment, alongside, before, unless_ended};
-use half_connected::HalfConnected;
 use load_end::Stage;
 use nemesis::{Nemesis, ScheduleEnd};
 use observer::{Observer, inspect};

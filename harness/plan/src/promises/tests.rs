@@ -149,8 +149,9 @@ fn a_campaign_without_expectations_has_those_that_are_promised() {
 #[test]
 fn guarantees_that_are_neither_derived_nor_named_are_reported() {
     let omitted = |workload: &str, expect: &str| -> Vec<&str> {
+        let cluster = if workload == "broadcast" { "dissemination: {protocol: plumtree}" } else { "" };
         let text = format!(
-            "campaign: c\ncluster: {{nodes: 3}}\nworkload: {{{workload}: {{clients: 2, rate: 10}}}}\n\
+            "campaign: c\ncluster: {{nodes: 3, {cluster}}}\nworkload: {{{workload}: {{clients: 2, rate: 10}}}}\n\
              phases: {{warmup: 1s}}\nexpect: {{{expect}}}"
         );
         let campaign = parse("my.yaml", &text).unwrap_or_else(|mistakes| panic!("{mistakes}"));

@@ -37,5 +37,5 @@ fn commands_and_waits_tell_a_correct_subject_from_a_broken_one() {
     assert_eq!(listed["violating_keys"][0]["key"], "x", "{listed}");
 
     run(&place, "check: 'echo it differs; exit 1'", &gossip(true), "").expect_code(1).expect_output("it differs");
-    run(&place, "check: no-such-program", &gossip(true), "").expect_code(2).expect_output("exit status: 127");
+    run(&place, "check: no-such-program", &gossip(true), "").expect_code(2).expect_output("could not run");
 }

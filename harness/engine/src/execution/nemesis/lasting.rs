@@ -14,7 +14,8 @@ use hearsay_plan::lost_nodes;
 use hearsay_support::NS_PER_MS;
 
 use super::Nemesis;
-use crate::execution::half_connected::{HalfConnected, answering};
+use crate::execution::half_connected::answering;
+use crate::execution::probe::half_connected::HalfConnected;
 use crate::record::SECOND;
 use crate::schedule::{Loss, Topic, list};
 

@@ -4,6 +4,7 @@
 
 pub mod convergence;
 pub mod end_state;
+pub(super) mod half_connected;
 pub mod pending;
 pub mod proof;
 pub mod settled;
@@ -21,7 +22,8 @@ use hearsay_faults::{ActiveFaults, Evidence, Fault, Injector, Primitives, Requir
 use hearsay_plan::{Plan, Preload};
 use hearsay_workloads::DataKind;
 
-use super::{Clock, Deadline, HalfConnected, entries_of_node, looks_at_node};
+use self::half_connected::HalfConnected;
+use super::{Clock, Deadline, entries_of_node, looks_at_node};
 use crate::record::ReplyError;
 use crate::schedule::{NonMembers, all_nodes};
 use convergence::Scans;

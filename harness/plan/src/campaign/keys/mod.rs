@@ -133,7 +133,8 @@ pub(super) const PHASES_KEYS: &[KeySpec] = &[
     key!("converge_within", PHASE, default "30s",
         "The maximum time to wait for the replicas to converge after the workload ends. For a subject, the final \
          reads are repeated until they succeed and show all acknowledged data, or until this time has passed. \
-         It also limits each wait for the cluster to recover from a fault, which may last at least 30s."),
+         It also limits each wait for the cluster to recover from a fault, which may last at least 30s. A value \
+         other than the default also limits how long the nodes may differ during the workload."),
 ];
 
 /// The keys under `faults`.

@@ -371,6 +371,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
         changed(&base, with_faults(json!([{"leave": sized}]), 0)),
         changed(&base, {
             let mut lasting = with_faults(json!([{"leave": sized}]), 0);
+            lasting["faults"]["optional"] = json!(["leave"]);
             lasting["faults"]["lasting"] = json!([{"crash": {"nodes": "one"}}]);
             lasting
         }),

@@ -28,14 +28,18 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
     let first = run.case.faults.iter().min_by_key(|fault| fault.from)?;
     let warmup = Calm { fault: first, time: 0..first.from, is_last: false };
     let calms = std::iter::once(&warmup).chain(&examination.calms);
-    let long = Vec::from_iter(calms.filter(|calm| calm.time.end - calm.time.start > shortest));
+    let mut long = Vec::from_iter(calms.filter(|calm| calm.time.end - calm.time.start > shortest));
+    let has_collections = Topic::from_plan(plan) == Some(Topic::Collections);
+    if has_collections && run.facts.recovery.as_ref().is_some_and(|facts| !facts.neighbors_of_lost.is_empty()) {
+        // A lost replica may have answered these polls, which are ordinary reads. The final reads decide.
+        long.retain(|calm| !calm.is_last);
+    }
     let last = long.last()?;
     if !is_compared(examination) {
         return None;
     }
 
     let delays = &run.records.delays;
-    let has_collections = Topic::from_plan(plan) == Some(Topic::Collections);
     let mut replay = Replay::of(run, plan);
     let mut doubtful = None;
     for observation in run.records.observations.iter().take_while(|it| it.time() < last.time.end) {

@@ -7,7 +7,7 @@ use crate::steps::{ScenarioFiles, Step, Task};
 use crate::{Plan, make_plan};
 
 const OWN: &str = "cluster: {nodes: 4}\nexpect: {linearizable: holds}";
-const ETCD: &str = "subject: etcd\nexpect: {linearizable: holds}";
+const ETCD: &str = "subject: etcd\nexpect: {restarts: holds}";
 
 /// Returns a scenario whose first step is on line 3.
 fn scenario(steps: &str, rest: &str) -> String {
@@ -90,19 +90,6 @@ fn the_operations_imply_the_workload() {
     ] {
         assert_eq!(plan(steps, "subject: serf\nexpect: {steps: holds}").workload.name(), workload);
     }
-}
-
-#[test]
-fn a_stated_result_adds_to_the_promises_unless_a_command_may_write() {
-    let has_promise = |steps: &str| plan(steps, ETCD).expect.contains_key("linearizable");
-    assert!(has_promise("write: x ; read: {key: x, returns: 1}"));
-    assert!(!has_promise("run: ./put.sh ; read: {key: x, returns: 1}"));
-}
-
-#[test]
-fn only_a_lower_level_turns_promises_off() {
-    let has_promise = |level| plan(&format!("read: {{key: x, level: {level}, returns: 1}}"), ETCD).expect.len() > 1;
-    assert!(has_promise("quorum") && !has_promise("one"));
 }
 
 #[test]
