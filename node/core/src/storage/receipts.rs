@@ -1,6 +1,6 @@
 //! The durable state with which nodes notice that a store has outlived tombstones (see `repair::expiry`).
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -15,6 +15,10 @@ pub(crate) struct Receipts {
     pub(crate) created: WallTime,
     /// The latest receipt from each peer.
     pub(crate) received: BTreeMap<NodeId, WallTime>,
+    /// The latest receipt that this node has issued.
+    pub(crate) issued: WallTime,
+    /// The peers from which this store may have been filled. It is empty once the store has all its data.
+    pub(crate) sources: BTreeSet<NodeId>,
     /// The condition under which each peer is admitted.
     pub(crate) required: BTreeMap<NodeId, Requirement>,
     /// The peer that has found this store outdated.

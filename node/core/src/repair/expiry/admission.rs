@@ -20,7 +20,7 @@ const HELD_MAX: usize = 256;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{node} refuses to serve, because its data could bring deleted keys back: {peer} has removed tombstones that \
-     expired while {node} was away or after its backup was made\n\
+     expired while {node} or the node that it copied from was away, or after its backup was made\n\
      help: rebuild {node}: move its data directory away and start it again, so that it copies the data from the other \
      replicas"
 )]
@@ -86,6 +86,9 @@ impl Expiry {
 
     /// Answers a peer's check, or records that this node is outdated.
     pub(super) fn on_check(&mut self, cx: &mut Context<'_>, from: NodeId, since: WallTime) {
+        if self.receipts.outdated_by.is_some() {
+            return;
+        }
         let receipt = self.receipts.received.get(&from).copied().unwrap_or(self.receipts.created);
         if receipt < since {
             // A store that was empty a moment ago is recent, whatever the peer's clock says.
@@ -113,12 +116,25 @@ impl Expiry {
         self.unchecked.remove(&from).unwrap_or_default()
     }
 
+    /// Records that a new store may copy data from `peer`, which no node may have called outdated so far.
+    pub(super) fn note_source(&mut self, cx: &mut Context<'_>, peer: NodeId) {
+        let is_filling = (self.is_new || !self.receipts.sources.is_empty()) && !cx.membership.serves_all_ranges();
+        if is_filling && self.receipts.sources.insert(peer) {
+            self.receipts.store(&mut cx.node.output.durable);
+        }
+    }
+
     /// Adopts a peer's requirement while this node fetches its data, so that it copies nothing from an outdated node.
-    pub(super) fn on_given_up(&mut self, cx: &mut Context<'_>, node: NodeId, since: WallTime) {
+    /// If the warning comes too late for that, this node is outdated too.
+    pub(super) fn on_given_up(&mut self, cx: &mut Context<'_>, from: NodeId, node: NodeId, since: WallTime) {
         let is_known = self.receipts.required.get(&node).is_some_and(|requirement| requirement.since >= since);
         let is_peer = node != cx.node.identity && cx.membership.topology().is_member(node);
         if !is_guarded(cx.node) || is_known || !is_peer || cx.membership.serves_all_ranges() {
             return;
+        }
+        let was_warned = self.receipts.required.get(&node).is_some_and(|requirement| requirement.is_given_up);
+        if !was_warned && self.receipts.sources.contains(&node) && !cx.storage.lww().table.is_empty() {
+            self.receipts.outdated_by = Some(from);
         }
         self.give_up(cx, node, since);
     }

@@ -82,6 +82,7 @@ impl Expiry {
         }
         if state == Link::Up {
             self.link_lost.insert(peer, None);
+            self.note_source(cx, peer);
             self.greet(cx, peer);
         } else {
             self.link_lost.entry(peer).or_default().get_or_insert(cx.node.now.wall);
@@ -99,7 +100,7 @@ impl Expiry {
             ExpiryMessage::Check(since) => self.on_check(cx, from, since),
             ExpiryMessage::Current(since) => return self.on_current(cx, from, since),
             _ if self.unchecked.contains_key(&from) => self.hold(from, PeerMessage::Expiry(message)),
-            ExpiryMessage::GivenUp(node, since) => self.on_given_up(cx, node, since),
+            ExpiryMessage::GivenUp(node, since) => self.on_given_up(cx, from, node, since),
             ExpiryMessage::Receipt(time) => {
                 self.receipts.received.insert(from, time);
                 self.receipts.store(&mut cx.node.output.durable);

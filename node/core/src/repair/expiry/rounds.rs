@@ -27,6 +27,8 @@ const ROUND_INTERVAL_NS_MIN: u64 = 500_000_000;
 pub(super) struct Round {
     /// The time on the receipts.
     receipt: WallTime,
+    /// Whether an earlier receipt is ahead of the clock, so that it would cover tombstones which its holder lacks.
+    follows_future_receipt: bool,
     /// The neighbors that have not finished.
     waiting: BTreeMap<NodeId, Stage>,
     /// The neighbors that have stored the receipt.
@@ -45,6 +47,10 @@ impl Expiry {
     /// Repeats the unanswered messages, and begins a round if one is due. Returns the peers to compare with.
     pub(in crate::repair) fn on_sweep(&mut self, cx: &mut Context<'_>) -> Vec<NodeId> {
         self.repeat_checks(cx);
+        if cx.membership.serves_all_ranges() && !self.receipts.sources.is_empty() {
+            self.receipts.sources.clear();
+            self.receipts.store(&mut cx.node.output.durable);
+        }
         let absent = self.sole_absent_neighbor(cx);
         let neighbors = if absent.is_none() && self.is_round_due(cx) { self.begin_round(cx) } else { Vec::new() };
 
@@ -115,6 +121,8 @@ impl Expiry {
         // Its last receipt is a grace period old, and a rebuilt store will be new. The middle tolerates the most skew.
         let middle = WallTime(cx.node.now.wall.0.saturating_sub(grace_ns(cx) / 2));
         let previous = self.receipts.required.get(&node).copied().unwrap_or_default().since;
+        let has_future_receipts = self.receipts.issued > cx.node.now.wall;
+        let previous = if has_future_receipts { previous.max(self.receipts.issued) } else { previous };
         self.give_up(cx, node, middle.max(WallTime(previous.0.saturating_add(1))));
         cx.node.output.events.push(Event::Warning(format!(
             "{node} has been away for longer than tombstone_grace_ms, so tombstones expire without it\n\
@@ -148,8 +156,15 @@ impl Expiry {
         let required = neighbors.iter().filter_map(|peer| self.receipts.required.get(peer));
         let receipt = required.map(|requirement| requirement.since).fold(wall, WallTime::max);
         let newest = cx.storage.lww().newest_set_aside().unwrap_or_default();
+        let follows_future_receipt = self.receipts.issued >= wall;
+        let receipt = receipt.max(newest).max(WallTime(self.receipts.issued.0.saturating_add(1)));
+        if is_guarded(cx.node) {
+            self.receipts.issued = receipt;
+            self.receipts.store(&mut cx.node.output.durable);
+        }
         self.round = Some(Round {
-            receipt: receipt.max(newest),
+            receipt,
+            follows_future_receipt,
             waiting: neighbors.iter().map(|peer| (*peer, Stage::Comparing)).collect(),
             confirmed: Vec::new(),
             witnesses: BTreeSet::new(),
@@ -162,9 +177,10 @@ impl Expiry {
     fn finish_round(&mut self, cx: &mut Context<'_>) {
         let Some(round) = self.round.take_if(|round| round.waiting.is_empty()) else { return };
         let Some(newest) = cx.storage.lww().newest_set_aside() else { return };
+        let since = if round.follows_future_receipt { round.receipt } else { newest };
         for peer in &round.confirmed {
             let requirement = self.receipts.required.entry(*peer).or_default();
-            requirement.since = requirement.since.max(newest);
+            requirement.since = requirement.since.max(since);
         }
         if !round.confirmed.is_empty() {
             self.receipts.store(&mut cx.node.output.durable);

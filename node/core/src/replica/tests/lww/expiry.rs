@@ -296,3 +296,45 @@ fn a_peer_with_version_2_gets_no_new_messages_and_is_ignored_once_it_is_outdated
     assert_eq!([N1, N2].map(|node| cluster.stored(node, &key("k0"))), [None, None]);
     assert!(cluster.events(N1).iter().any(|event| matches!(event, Event::Warning(text) if text.contains("ignored"))));
 }
+
+#[test]
+fn receipts_from_clocks_that_were_ahead_do_not_admit_an_outdated_node() {
+    let mut cluster = filled(config(3, 3));
+    go_to_day(&mut cluster, 100);
+    cluster.call(N1, ClientRequest::Delete { key: key("other"), level: Level::All });
+    go_to_day(&mut cluster, 101);
+    for node in cluster.all() {
+        cluster.crash(node);
+        cluster.set_skew_ms(node, 0);
+    }
+    cluster.start(N1);
+    cluster.start(N2);
+    delete(&mut cluster);
+    go_to_day(&mut cluster, 11);
+    assert_eq!(tombstones(&cluster, N1), 0);
+    cluster.start(N3);
+    assert_settles(&mut cluster, &[N3]);
+    rebuild(&mut cluster, N3);
+}
+
+#[test]
+fn a_node_that_was_filled_from_an_outdated_node_is_outdated_too() {
+    let mut cluster = without_n3(config(3, 3));
+    cluster.crash(N1);
+    cluster.crash(N2);
+    cluster.wipe(N2);
+    cluster.start(N2);
+    cluster.start(N3);
+    cluster.run_ms(10_000);
+    assert!(cluster.stored(N2, &key("k0")).is_some());
+    cluster.start(N1);
+    assert_settles(&mut cluster, &[N2, N3]);
+
+    for node in [N2, N3] {
+        cluster.crash(node);
+        cluster.wipe(node);
+        cluster.start(node);
+    }
+    assert_settles(&mut cluster, &[]);
+    assert!(cluster.stored(N2, &key("kept")).is_some());
+}
