@@ -91,7 +91,7 @@ pub mod steps {
     pub use crate::scenario::validate::conflict;
     pub use crate::script::verbs::{action, is_read};
     pub use crate::script::{
-        Command, Condition, EXTRA_CLIENT, ExemptKeys, Inspection, IntendedOutcome, MAIN_CLIENT, NodeChoice, Operation,
-        PRELOAD_CLIENT, PRELOADED, STEPS, STEPS_MAX, Step, Task, ends_at_once,
+        Command, Condition, EXTRA_CLIENT, Exemption, Exemptions, Inspection, IntendedOutcome, MAIN_CLIENT, NodeChoice,
+        Operation, PRELOAD_CLIENT, PRELOADED, STEPS, STEPS_MAX, Step, Task, ends_at_once,
     };
 }

@@ -53,7 +53,7 @@ pub(crate) fn unchecked_plan(campaign: &Campaign, seed: u64) -> Plan {
         phases: campaign.phases,
         expect: campaign.expect.clone(),
         secondary_models: campaign.secondary_models.clone(),
-        exempt_keys: campaign.script.as_ref().map(|script| script.exempt_keys.clone()).unwrap_or_default(),
+        exemptions: campaign.script.as_ref().map(|script| script.exemptions.clone()).unwrap_or_default(),
         waives_read_evidence: false,
         limits: campaign.limits.clone(),
         log_patterns: campaign.log_patterns.clone(),

@@ -66,9 +66,9 @@ pub struct Plan {
     /// The models that must not be violated, but that the campaign was not written to test.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub secondary_models: BTreeSet<String>,
-    /// The keys of a scenario that a promise does not cover, because they belong to a command or to a weaker level.
+    /// The parts of a scenario that a promise does not cover, because they belong to a command or to a weaker level.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub exempt_keys: crate::script::ExemptKeys,
+    pub exemptions: crate::script::Exemptions,
     /// Whether a subject can pass without final reads of every key, and without opportunities for anomalies. Only the
     /// migration of a stored plan sets this field.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

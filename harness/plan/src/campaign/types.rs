@@ -81,7 +81,7 @@ pub struct Script {
     pub(crate) spares: u16,
     /// The ID of the fault that is never healed.
     pub(crate) lasting_fault: Option<String>,
-    pub(crate) exempt_keys: crate::script::ExemptKeys,
+    pub(crate) exemptions: crate::script::Exemptions,
 }
 
 /// The fault of a step.

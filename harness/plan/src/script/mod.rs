@@ -42,8 +42,18 @@ pub const PRELOADED: &str = "preloaded";
 pub(crate) const FAULT_STEP_MS: u64 = 1_000;
 const OTHER_STEP_MS: u64 = 10;
 
-/// For each model, the keys of a scenario that it does not cover.
-pub type ExemptKeys = BTreeMap<String, BTreeSet<String>>;
+/// For each promise, the parts of a scenario that it does not cover.
+pub type Exemptions = BTreeMap<String, Exemption>;
+
+/// The parts of a scenario that a promise does not cover.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Exemption {
+    /// The keys that belong to a command, or that a step changes at a weaker level.
+    pub keys: BTreeSet<String>,
+    /// The weaker levels at which steps read.
+    pub read_levels: BTreeSet<String>,
+}
 
 /// One step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

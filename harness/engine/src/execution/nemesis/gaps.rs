@@ -19,8 +19,8 @@ pub(super) struct Gaps<'a> {
     idle_faults: Vec<usize>,
     /// For each healed partition, whether it dropped only probes.
     partitions_probed: Vec<bool>,
-    /// For each name of a fault that affects only some traffic, its first fault and whether any has met such traffic.
-    met_traffic: BTreeMap<String, (usize, bool)>,
+    /// For each name of a fault that affects only some traffic, whether it has met any.
+    met_traffic: BTreeMap<String, bool>,
     /// The faults on connections that saw no reply.
     pub(super) without_replies: BTreeSet<usize>,
     /// The maintenance commands that failed.
@@ -108,7 +108,7 @@ impl Nemesis<'_> {
             .partitions_probed
             .extend(matches!(fault, Fault::Partition { .. }).then(|| healed.get("probes").is_some()));
         if let Some(met_traffic) = met_traffic {
-            self.gaps.met_traffic.entry(report.name.clone()).or_insert((index, false)).1 |= met_traffic;
+            *self.gaps.met_traffic.entry(report.name.clone()).or_default() |= met_traffic;
         }
         // If the servers use only another protocol, a fault on TCP must not pass for a test of them.
         if spared_connections && healed.get("non_tcp_packets").is_none() {
@@ -136,16 +136,9 @@ impl Nemesis<'_> {
             outcome.notes.push(note.to_owned());
         }
 
-        // A system that looks up no names and sends no large packets has withstood those faults.
-        for (name, (index, _)) in self.gaps.met_traffic.iter().filter(|(_, (_, has_met))| !has_met) {
-            let message = format!("`{name}` affected only probes, because no node sent such traffic");
-            match self.fault(*index) {
-                Fault::FilteredPartition { .. } => {
-                    self.report_untested(outcome, *index, format!("{message}; check `protocol` and `ports`"));
-                }
-                _ => outcome.notes.push(format!("weaker evidence: {message}")),
-            }
-        }
+        // These faults did happen, and a system without such traffic has withstood them.
+        let note = |name| format!("weaker evidence: `{name}` affected only probes, because no node sent such traffic");
+        outcome.notes.extend(self.gaps.met_traffic.iter().filter(|it| !it.1).map(|(name, _)| note(name)));
     }
 
     /// Reports the links on which no fault of some kind affected a connection.

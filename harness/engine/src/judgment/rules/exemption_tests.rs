@@ -73,3 +73,15 @@ fn a_command_excuses_only_its_own_keys_and_later_stated_results() {
         assert_eq!(fixture.report().outcome, expected, "{step} {history}");
     }
 }
+
+#[test]
+fn a_weaker_read_exempts_only_itself() {
+    for (stale_ms, expected) in [(60, AsExpected), (80, Violation)] {
+        let history = format!("{CORRECT}p2 r x=1 [{stale_ms}..{}]", stale_ms + 10);
+        let fixture = with_command("read: {key: x, level: one}", &history).with_facts(|facts| {
+            facts.steps[2].from = Some(55 * NS_PER_MS);
+            facts.steps[2].to = Some(75 * NS_PER_MS);
+        });
+        assert_eq!(fixture.report().outcome, expected, "{stale_ms}");
+    }
+}

@@ -1,27 +1,43 @@
-//! The rules about the keys of a scenario whose history does not tell the whole story. A command changes keys without
+//! The rules about the keys of a scenario that a promise cannot judge. A command changes keys without
 //! an operation, and a step can use a level that a promise does not cover.
 
 use std::collections::BTreeSet;
 
-use hearsay_checkers::{Judgement, Outcome, Reason, Verdict};
-use hearsay_plan::steps::Task;
+use hearsay_checkers::{Judgement, OpIndex, Outcome, Reason, Verdict};
+use hearsay_plan::steps::{Task, is_read};
 
 use super::cleared;
 use super::parts::{check_again, record_before, record_without, verdict_in};
 use crate::judgment::Run;
 use crate::judgment::models::is_of_clients;
-use crate::record::{Observation, RunRecord, StepStatus};
+use crate::record::{Observation, RunRecord, StepStatus, is_write};
 
-/// Checks a violated promise again without the keys that it does not cover.
-pub(super) fn exempt_keys(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
+/// Checks a violated promise again without the keys and the reads that it does not cover.
+pub(super) fn uncovered_steps(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let model = verdict.checker.as_str();
-    let keys = run.plan?.exempt_keys.get(model).filter(|_| verdict.judgement == Judgement::Violated)?;
-    let keys = BTreeSet::from_iter(keys.iter().map(String::as_str));
-    let mut revised = verdict_in(run, without_keys(run, &keys)?, model, run.options(model))?;
-    let names = Vec::from_iter(keys).join(", ");
-    revised
-        .assumptions
-        .push(format!("The promise does not cover the keys of a command or of a weaker level: {names}."));
+    let plan = run.plan?;
+    let exemption = plan.exemptions.get(model).filter(|_| verdict.judgement == Judgement::Violated)?;
+
+    let mut reads = BTreeSet::new();
+    for (step, report) in plan.steps.iter().zip(&run.facts.steps) {
+        let Some((read, from)) = step.operation().zip(report.from) else { continue };
+        if is_read(&read.verb, &read.action) && read.level.as_ref().is_some_and(|it| exemption.read_levels.contains(it))
+        {
+            let time = from..=report.to.unwrap_or(u64::MAX);
+            let key = read.action.key();
+            let attempts = run.spans().iter().filter(|span| {
+                let is_during_step = time.contains(&span.time.start) && time.contains(&span.time.end);
+                is_during_step && span.is_ok() && !is_write(plan, span) && (key.is_empty() || span.key == Some(key))
+            });
+            reads.extend(attempts.map(|span| span.index));
+        }
+    }
+
+    let keys = BTreeSet::from_iter(exemption.keys.iter().map(String::as_str));
+    let mut revised = verdict_in(run, without_keys(run, &keys, reads)?, model, run.options(model))?;
+    let levels = exemption.read_levels.iter().map(|level| format!("the reads at the level {level}"));
+    let parts = Vec::from_iter(keys.iter().map(|key| format!("the key {key}")).chain(levels));
+    revised.assumptions.push(format!("The promise does not cover {}.", parts.join(", ")));
     Some(revised)
 }
 
@@ -43,7 +59,7 @@ pub(super) fn changed_by_command(run: &Run<'_>, verdict: &Verdict) -> Option<Ver
     let model = verdict.checker.as_str();
     let remains = |record| check_again(run, record, model, run.options(model)).is_some();
     let has_later_operations = run.spans().iter().any(|span| span.time.start >= began);
-    if !has_later_operations || (!keys.contains("") && without_keys(run, &keys).is_none_or(remains)) {
+    if !has_later_operations || (!keys.contains("") && without_keys(run, &keys, BTreeSet::new()).is_none_or(remains)) {
         return None;
     }
     if remains(record_before(run, began)) {
@@ -59,11 +75,12 @@ pub(super) fn changed_by_command(run: &Run<'_>, verdict: &Verdict) -> Option<Ver
     Some(revised.unknown(Reason::NotObserved, sentence))
 }
 
-/// Returns the record without the operations and the polled values of some keys, or `None` if it has no such operation.
-fn without_keys(run: &Run<'_>, keys: &BTreeSet<&str>) -> Option<RunRecord<'static>> {
+/// Returns the record without the operations and the polled values of some keys, and without some further `operations`.
+/// Returns `None` if it has none of them.
+fn without_keys(run: &Run<'_>, keys: &BTreeSet<&str>, mut operations: BTreeSet<OpIndex>) -> Option<RunRecord<'static>> {
     let is_omitted = |key: Option<&str>| key.is_some_and(|key| keys.contains(key));
     let spans = run.spans().iter().filter(|span| is_omitted(span.key) && span.outcome != Outcome::Fail);
-    let operations = BTreeSet::from_iter(spans.map(|span| span.index));
+    operations.extend(spans.map(|span| span.index));
     if operations.is_empty() {
         return None;
     }

@@ -30,9 +30,9 @@ pub const RULES: &[Rule] = &[
     rule("incomplete-history", WithdrawsFailure, Revise(programs::incomplete_history),
         "A killed program may not have recorded the operations that would refute a violation. A violation in the \
         complete part of the history remains."),
-    rule("exempt-key", Exempts, Revise(step_keys::exempt_keys),
-        "A subject's promise is violated only on keys of a scenario that it does not cover: keys that only a `run` step \
-        can have written, or that a step uses at a weaker level."),
+    rule("uncovered-step", Exempts, Revise(step_keys::uncovered_steps),
+        "A subject's promise does not cover some parts of a scenario: the reads at a weaker level, the keys that are \
+        written at one, and the keys that only a `run` step can have written. It is checked without them."),
     rule("changed-by-command", WithdrawsFailure, Revise(step_keys::changed_by_command),
         "The violation needs a key whose result the scenario states after a `run` step, which may have changed it."),
     rule("single-version", Exempts, Revise(evidence::single_version),

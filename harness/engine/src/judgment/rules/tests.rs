@@ -133,7 +133,7 @@ const BOUNDARIES: &[Boundary] = &[
         let fixture = Fixture::of_programs(0, "linearizable").with_facts(|facts| facts.programs = exits);
         fixture.with(|it| it.record.records.to_mut().histories = files)
     }),
-    boundary("exempt-key", [AsExpected, Violation], |applies| {
+    boundary("uncovered-step", [AsExpected, Violation], |applies| {
         with_command(either(applies, "read: y", "write: y"), &format!("{CORRECT}p1 r y=7 [60..70]"))
     }),
     boundary("changed-by-command", [Unknown, Violation], |applies| {

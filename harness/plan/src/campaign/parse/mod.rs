@@ -229,7 +229,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
         faults: faults?,
         script: scenario
             .as_ref()
-            .map(|(parsed, _)| Script { exempt_keys: expect.exempt_keys.clone(), ..parsed.script.clone() }),
+            .map(|(parsed, _)| Script { exemptions: expect.exemptions.clone(), ..parsed.script.clone() }),
         swarm: swarm?,
         fixed_models: expect::fixed_models(&expect),
         secondary_models: expect.secondary,

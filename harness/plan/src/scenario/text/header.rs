@@ -76,7 +76,7 @@ pub(super) fn expectations(plan: &Plan) -> String {
     all.extend(plan.expect.iter().map(|(model, expectation)| (model.as_str(), *expectation)));
 
     // Only a promise that the file does not name has exempt keys.
-    all.retain(|model, _| !plan.exempt_keys.contains_key(*model));
+    all.retain(|model, _| !plan.exemptions.contains_key(*model));
     if all.len() > 1 && all.get(STEPS) == Some(&Expectation::Holds) {
         all.remove(STEPS);
     }

@@ -7,7 +7,7 @@ use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
 use hearsay_faults::ActionError;
 use hearsay_faults::{Endpoint, Pair};
-use hearsay_plan::steps::{Operation, Step, Task, is_read};
+use hearsay_plan::steps::{Operation, Task, is_read};
 use hearsay_plan::topology_at;
 use hearsay_support::NS_PER_MS;
 
@@ -165,34 +165,59 @@ impl Agreement {
 }
 
 impl<'a> Nemesis<'a> {
-    /// Polls the sets or counters of the steps once, if the step at `index` stops a node and their latest change has
-    /// had time to spread. `recovery` then sees the differences that the restart would erase.
+    /// Polls the sets or counters of the steps that have had time to spread, if the step at `index` begins a period of
+    /// faults in which a node stops. `recovery` then sees the differences that the restart would erase.
     pub(super) async fn poll_collections_before(&mut self, script: &Script<'a>, index: usize) {
         let plan = self.plan;
-        let Task::Inject { fault, .. } = &plan.steps[index].task else { return };
-        let fault = self.index_of(fault);
-        let Some(observer) = self.observer else { return };
-        let has_collections = Topic::from_plan(plan) == Some(Topic::Collections);
-        if !has_collections || self.triggers.has(fault) || !may_stop_nodes(plan, self.fault(fault)) {
+        let Some(observer) = self.observer.filter(|_| Topic::from_plan(plan) == Some(Topic::Collections)) else {
             return;
-        }
-
-        let is_change = |step: &Step| match &step.task {
-            Task::Operation(operation) => !is_read(&operation.verb, &operation.action),
-            task => matches!(task, Task::Inject { .. } | Task::Heal { .. }),
         };
-        let Some(latest) = plan.steps[..index].iter().rposition(is_change) else { return };
-        let ended = script.reports.borrow()[latest].to;
-        if !self.obstructing().is_empty() || ended.is_none_or(|time| self.now() < time + DIFFERENCE_AGE_MIN) {
+        let Task::Inject { fault, .. } = &plan.steps[index].task else { return };
+        if self.triggers.has(self.index_of(fault)) || !self.obstructing().is_empty() || !self.stops_node_from(index) {
             return;
         }
 
-        let operations = plan.steps[..index].iter().filter_map(Step::operation);
-        observer.request_collections(&Vec::from_iter(operations.map(|operation| operation.action.key())));
+        let is_recent =
+            |at: usize| script.reports.borrow()[at].to.is_none_or(|to| self.now() < to + DIFFERENCE_AGE_MIN);
+        let mut keys = BTreeMap::new();
+        for (at, step) in plan.steps[..index].iter().enumerate() {
+            match &step.task {
+                Task::Inject { .. } | Task::Heal { .. } if is_recent(at) => return,
+                Task::Operation(operation) if !is_read(&operation.verb, &operation.action) => {
+                    *keys.entry(operation.action.key()).or_insert(true) &= !is_recent(at);
+                }
+                _ => {}
+            }
+        }
+        let settled = Vec::from_iter(keys.into_iter().filter_map(|(key, is_settled)| is_settled.then_some(key)));
+        if settled.is_empty() {
+            return;
+        }
+
+        observer.request_collections(&settled);
         // A poll that has begun at this instant lacks the keys.
         let requested = self.now() + 1;
         self.wait_until(self.begin_wait(0), POLL_WAIT_MAX, |_| observer.has_polled_since(requested)).await;
         observer.request_collections(&[]);
+    }
+
+    /// Returns whether a fault stops a node between the step at `index` and the next moment without a fault.
+    fn stops_node_from(&self, index: usize) -> bool {
+        let mut active = BTreeSet::new();
+        for step in &self.plan.steps[index..] {
+            match &step.task {
+                Task::Inject { fault, .. } if may_stop_nodes(self.plan, self.fault(self.index_of(fault))) => {
+                    return true;
+                }
+                Task::Inject { fault, .. } => _ = active.insert(fault),
+                Task::Heal { faults } => active.retain(|fault| !faults.contains(fault)),
+                _ => {}
+            }
+            if active.is_empty() {
+                break;
+            }
+        }
+        false
     }
 }
 

@@ -15,7 +15,7 @@ use super::subject::{requires_own_node, subject_expectations};
 use crate::campaign::expectations::{ALL_GUARANTEES, all_guarantees, expected_in_zones};
 use crate::campaign::types::{FaultSchedule, Phases};
 use crate::preload::PRELOAD;
-use crate::script::{ExemptKeys, STEPS, Step, Task};
+use crate::script::{Exemptions, STEPS, Step, Task};
 use crate::subject::Subject;
 use crate::{FORBIDDEN_LOGS, Zones};
 
@@ -42,7 +42,7 @@ pub(super) struct Expectations {
     pub(super) named: Verdicts,
     /// Whether the other expectations are the guarantees of Hearsay's node.
     pub(super) is_derived: bool,
-    pub(super) exempt_keys: ExemptKeys,
+    pub(super) exemptions: Exemptions,
     /// The promises and guarantees that the campaign was not written to test.
     pub(super) secondary: BTreeSet<String>,
 }
@@ -71,7 +71,7 @@ pub(super) fn read_expectations(context: &Context<'_>, reader: &mut Reader) -> O
     };
     let workload = workload?;
 
-    let mut exempt_keys = ExemptKeys::new();
+    let mut exemptions = Exemptions::new();
     let mut defaults = match steps {
         _ if can_derive => {
             expected_in_zones((context.cluster?, context.zones), workload, context.faults?, context.phases?)
@@ -79,7 +79,7 @@ pub(super) fn read_expectations(context: &Context<'_>, reader: &mut Reader) -> O
         Some(_) if has_own_node => Verdicts::new(),
         Some(steps) => {
             let promised = scenario_promises(fields, steps, workload, context.subject?, &named, reader)?;
-            exempt_keys = promised.exempt_keys;
+            exemptions = promised.exemptions;
             promised.expect
         }
         None if has_own_node => reported_models(fields, workload, reader)?,
@@ -93,7 +93,7 @@ pub(super) fn read_expectations(context: &Context<'_>, reader: &mut Reader) -> O
     if let Some(steps) = steps {
         check_scenario(fields, steps, &expectations.all, reader)?;
     }
-    Some(Expectations { is_derived: can_derive, exempt_keys, ..expectations })
+    Some(Expectations { is_derived: can_derive, exemptions, ..expectations })
 }
 
 /// Returns whether the value of `expect` is the word that selects every guarantee.
@@ -176,7 +176,7 @@ fn with_defaults(context: &Context<'_>, workload: &WorkloadSpec, mut all: Verdic
         all.insert(RECOVERY.to_owned(), Expectation::Any);
     }
     all.extend(named.clone());
-    Expectations { all, named, is_derived: false, exempt_keys: ExemptKeys::new(), secondary }
+    Expectations { all, named, is_derived: false, exemptions: Exemptions::new(), secondary }
 }
 
 /// Refuses a scenario that every run would pass, or that none can pass.

@@ -1,4 +1,4 @@
-//! Finds the promises of a subject that the steps of a scenario test, and the keys that each promise does not cover.
+//! Finds the promises of a subject that the steps of a scenario test, and the parts that each promise does not cover.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use hearsay_workloads::{Expectation, Level, WorkloadSpec};
 use super::promises;
 use crate::Subject;
 use crate::preload::PRELOAD;
-use crate::script::{ExemptKeys, Operation, STEPS, Step, Task, starts_workload, verbs};
+use crate::script::{Exemption, Exemptions, Operation, STEPS, Step, Task, starts_workload, verbs};
 use crate::subject::Direction;
 
 /// The replicas must agree in the end, whatever the levels of the operations.
@@ -18,7 +18,7 @@ const AT_EVERY_LEVEL: [&str; 2] = ["convergence", "eventual"];
 #[derive(Default)]
 pub(super) struct Promised {
     pub(super) expect: BTreeMap<String, Expectation>,
-    pub(super) exempt_keys: ExemptKeys,
+    pub(super) exemptions: Exemptions,
 }
 
 /// Returns the promises that `named` does not change, without those that cover no operation of the scenario.
@@ -46,28 +46,38 @@ pub(super) fn scenario_promises(
     }
 
     let mut promised = Promised::default();
-    for (model, expectation) in promises(fields, workload, subject, true, reader)? {
+    for (model, mut expectation) in promises(fields, workload, subject, true, reader)? {
         if named.contains_key(&model) {
             continue;
         }
-        let mut exempt = of_commands.clone();
-        if expectation == Expectation::Holds {
-            let weaker = operations.iter().filter(|operation| !is_covered(operation, &model, workload, subject));
-            exempt.extend(weaker.map(|operation| operation.action.key()));
-        }
-
-        if !has_load && operations.iter().all(|operation| exempt.contains(operation.action.key())) {
+        let mut exemption =
+            Exemption { keys: of_commands.iter().map(|key| (*key).to_owned()).collect(), ..Exemption::default() };
+        let is_exempt = |exemption: &Exemption, operation: &Operation| exemption.keys.contains(operation.action.key());
+        if !has_load && operations.iter().all(|operation| is_exempt(&exemption, operation)) {
             continue;
         }
+
+        let must_hold = expectation == Expectation::Holds;
+        for weaker in operations.iter().filter(|it| must_hold && !is_covered(it, &model, workload, subject)) {
+            if is_read(weaker) {
+                exemption.read_levels.extend(weaker.level.clone());
+            } else {
+                exemption.keys.insert(weaker.action.key().to_owned());
+            }
+        }
         // A transaction has no single key.
-        if exempt.contains("") {
+        let covers_nothing = !has_load && operations.iter().all(|operation| is_exempt(&exemption, operation));
+        if exemption.keys.contains("") && !covers_nothing {
             let message = format!("the promise `{model}` does not cover the level of every transaction");
             let help = format!("add `{model}: holds` or `{model}: any` to `expect`");
             reader.note(Mistake::new(fields.get(STEPS)?.place, message).help(help));
             return None;
         }
-        if !exempt.is_empty() {
-            promised.exempt_keys.insert(model.clone(), exempt.into_iter().map(str::to_owned).collect());
+
+        if covers_nothing {
+            expectation = Expectation::Any;
+        } else if exemption != Exemption::default() {
+            promised.exemptions.insert(model.clone(), exemption);
         }
         promised.expect.insert(model, expectation);
     }

@@ -58,7 +58,7 @@ fn a_scenario_keeps_the_promises_that_cover_its_operations() {
         ("[write: x, read: x]\nexpect: {restarts: any}", "linearizable: holds, restarts: any, steps: holds", ""),
         ("[write: x, run: ls, read: {key: x, returns: 1}]", kept, ""),
         ("[write: x, run: ls, read: {key: y, returns: 1}]", kept, "y"),
-        ("[write: x, write: y, read: {key: y, level: one}]", kept, "y"),
+        ("[write: x, read: {key: x, level: one}]", kept, "one"),
         ("[write: x, read: {key: x, level: quorum}]", kept, ""),
         ("[write: x, read: {key: x, level: one}]\nexpect: {linearizable: holds}", kept, ""),
         ("[run: ls, read: {key: y, returns: 1}]", "steps: holds", ""),
@@ -66,7 +66,11 @@ fn a_scenario_keeps_the_promises_that_cover_its_operations() {
     ] {
         let plan = plan(&format!("subject: etcd\nsteps: {rest}"));
         assert_eq!(expected(&plan), all, "{rest}");
-        assert_eq!(String::from_iter(plan.exempt_keys.into_values().flatten()), exempt, "{rest}");
+        assert_eq!(
+            String::from_iter(plan.exemptions.into_values().flat_map(|it| it.keys.into_iter().chain(it.read_levels))),
+            exempt,
+            "{rest}"
+        );
     }
 }
 

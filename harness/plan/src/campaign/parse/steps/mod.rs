@@ -118,7 +118,7 @@ pub(super) fn read_steps(node: &Node, context: Context<'_>, reader: &mut Reader)
     let kinds = map(node.place, [("kinds", Node { place: node.place, value: Value::List(failing_disks) })]);
     let disk_failure = crate::disk::read_failure_mode(Some(&kinds), reader);
     (reader.mistakes.len() == errors_before).then_some(Parsed {
-        script: Script { steps, faults, spares, lasting_fault, exempt_keys: Default::default() },
+        script: Script { steps, faults, spares, lasting_fault, exemptions: Default::default() },
         lasting_place,
         disk_failure,
         places,
