@@ -226,7 +226,7 @@ fn leave(environment: &dyn Environment) {
 fn clock(environment: &dyn Environment) {
     let options = PlanOptions { write_level: "all", faults_ms: 4_500, ..PlanOptions::default() };
     let skew = ClockSkew { node: n(1), offset_ns: -20_000_000_000, drift_ppb: 0 };
-    let plan = plan(
+    let mut plan = plan(
         &options,
         vec![fault(WARMUP_MS, 3_000, Fault::Clock { clocks: vec![skew] })],
         vec![
@@ -237,6 +237,7 @@ fn clock(environment: &dyn Environment) {
             read(4_500, 0, 3, "a"),
         ],
     );
+    plan.cluster.skew_protection = false;
     let observed = observe(environment, &plan);
     let history = observed.on("a", plan.phases.load_ms());
     assert!(history.iter().all(|operation| operation.kind() == EventType::Ok), "{history:#?}");

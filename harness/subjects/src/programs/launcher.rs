@@ -158,7 +158,8 @@ impl Launcher {
         let has_failed =
             matches!(ending, Ending::Exited(1..)) || tests.as_ref().is_some_and(|it| !it.failed.is_empty());
         let reason = if has_failed { disturbance.and_then(|describe| describe()) } else { None };
-        let launch_error = if ending == Ending::Cancelled { None } else { self.launch_error(words, &output) };
+        let has_reason = matches!(ending, Ending::Cancelled | Ending::Error(_));
+        let launch_error = if has_reason { None } else { self.launch_error(words, &output) };
         match launch_error.or(reason) {
             Some(reason) => program.record_results(Ending::Error(reason), None, time, &output),
             None => program.record_results(ending, tests, time, &output),

@@ -32,10 +32,10 @@ fn power_cuts_lose_what_was_not_synced_and_nothing_that_was_acknowledged() {
 fn on_plain_disks_a_power_cut_is_only_a_kill_and_the_report_says_so() {
     let ended = run(&format!("{POWER_CUTS}\ndisk: {{size: 1GiB}}"), &["--disks", "plain"]);
     ended
-        .expect_code(0)
+        .expect_code(2)
         .expect_output("the `disk` settings had no effect")
         .expect_output("killed only: the disks are plain directories")
-        .expect_output("note: weaker evidence");
+        .expect_output("could not inject: power-cut");
 }
 
 #[test]

@@ -167,7 +167,7 @@ fn a_run_that_an_allowed_exit_ends_early_does_not_pass() {
     for (expect, code) in
         [("monotonic-reads: holds, restarts: any", 2), ("restarts: any", 2), ("restarts: violated", 0)]
     {
-        place.file("campaign.yaml", &format!("{campaign}expect: {{{expect}}}\n"));
+        place.file("campaign.yaml", &format!("{campaign}expect: {{recovery: any, {expect}}}\n"));
         let output = place.run(&RUN);
         assert_eq!(output.expect_code(code).stdout.contains("the run ended after"), code == 2, "{}", output.stdout);
     }

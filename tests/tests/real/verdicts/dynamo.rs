@@ -50,7 +50,9 @@ fn quorum_reads_are_no_evidence_of_a_repair() {
     let campaign = "workload: {set: {keys: 2, clients: 3, rate: 60}}\n\
                     phases: {warmup: 1s, faults: 4s, healed: 1s, converge_within: 2s}\n\
                     faults: {between: 500ms, kinds: [partition: {shapes: isolate-one, for: 3s}]}";
-    run("", campaign).1.expect_code(2).expect_output("did not show any anti-entropy");
+    // The polls of `recovery` would find that this store never repairs a replica.
+    let campaign = format!("{campaign}\nexpect: {{recovery: any}}");
+    run("", &campaign).1.expect_code(2).expect_output("did not show any anti-entropy");
 }
 
 #[test]
