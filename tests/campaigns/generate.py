@@ -500,7 +500,9 @@ def outlives(level: object, losses: list[tuple[int, int]]) -> bool:
     if level not in ZONE_LEVELS:
         losses = [(sum(lost for lost, _ in losses), sum(replicas for _, replicas in losses))]
     for lost, replicas in losses:
-        needed = level if isinstance(level, int) else {"one": 1, "any": 1, "local-one": 1, "all": replicas}.get(str(level), replicas // 2 + 1)
+        needed = (
+            level if isinstance(level, int) else {"one": 1, "any": 1, "local-one": 1, "all": replicas}.get(str(level), replicas // 2 + 1)
+        )
         if needed + lost > replicas or (lost > 1 and needed <= lost):
             return False
     return True

@@ -21,10 +21,9 @@ fn run(faults: &str, arguments: &[&str]) -> ProcessOutput {
 #[test]
 fn power_cuts_lose_what_was_not_synced_and_nothing_that_was_acknowledged() {
     let ended = run(POWER_CUTS, &[]);
-    ended.expect_code(0).expect_output("power-cut");
     match can_serve() {
-        true => ended.expect_output("unsynced bytes lost"),
-        false => ended.expect_output("note: weaker evidence").expect_output("/dev/fuse"),
+        true => ended.expect_code(0).expect_output("unsynced bytes lost"),
+        false => ended.expect_code(2).expect_output("could not inject: power-cut").expect_output("/dev/fuse"),
     };
 }
 

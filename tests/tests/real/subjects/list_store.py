@@ -12,9 +12,9 @@ lists: dict[str, list[int]] = collections.defaultdict(list)
 
 def transaction(steps: list[list[Any]]) -> dict[str, object]:
     appends = [step for step in steps if step[0] == "append"]
-    if len(appends) > 1 or len(steps) > min(3, len({key for _, key, _ in steps})):
-        if MODE == "refuses":
-            return {"fail": "unsupported"}
+    is_general = len(appends) > 1 or len(steps) > min(3, len({key for _, key, _ in steps}))
+    if is_general and MODE == "refuses":
+        return {"fail": "unsupported"}
     if len(appends) > 1 and MODE == "fails":
         return {"fail": "internal error"}
 
