@@ -128,5 +128,6 @@ fn the_checks_of_the_replicas_and_of_the_preload_share_one_deadline() {
                     expect: {convergence: holds, preload: holds}";
     let run = run(&with_bug(Bug::NoAntiEntropy, Case::default()), campaign);
     run.expect_text("convergence: violated").expect_text("preload: violated");
-    assert!((100..150).contains(&run.duration.as_secs()), "{:?}", run.duration);
+    // The limit passes once during the workload, and once for both final checks.
+    assert!((200..250).contains(&run.duration.as_secs()), "{:?}", run.duration);
 }

@@ -75,13 +75,18 @@ fn maps_are_equal(cluster: &mut TestCluster) -> bool {
 
 #[test]
 fn a_large_cluster_announces_only_lasting_failures() {
+    let marks = |cluster: &mut TestCluster| -> u64 {
+        cluster.members().into_iter().map(|node| cluster.counter(node, "metadata_failures_marked")).sum()
+    };
     let mut cluster = TestCluster::ready(gossiping(12), 1);
     cluster.run_ms(3_000);
     cluster.crash(C);
     cluster.run_until("it is marked down", 10_000, |cluster| cluster.links_of(C).is_empty());
     cluster.start(C);
+    assert_eq!(marks(&mut cluster), 0);
     cluster.run_ms(10_000);
-    assert!(cluster.members().into_iter().all(|node| cluster.counter(node, "metadata_failures_marked") == 0));
+    assert!(marks(&mut cluster) <= 2, "only a node that is slow to link to C again has reason to mark it");
+    assert!(known(&mut cluster, A, C).down.is_none());
     cluster.crash(C);
     cluster.run_ms(10_000);
     assert!(known(&mut cluster, A, C).down.is_some());

@@ -41,6 +41,8 @@ fn holds(cluster: &TestCluster, node: NodeId, name: &str, value: &str) -> bool {
 
 fn without_c(config: ClusterConfig, planted: Planted) -> TestCluster {
     let mut cluster = TestCluster::ready_planted(config, 1, planted);
+    // C must have stored that it is complete, or it would copy the data again instead of relying on hints.
+    cluster.run_ms(1_000);
     cluster.crash(C);
     cluster.run_ms(4_000);
     cluster
