@@ -27,7 +27,7 @@ use alloc::string::String;
 use crate::api::client::ClientResponse;
 use crate::api::error::{ClientError, ClientErrorKind};
 use crate::api::peer::{NewerVersion, OperationId};
-use crate::common::types::{Key, NodeId, Now, WallTime};
+use crate::common::types::{Key, NodeId, Now, Time, WallTime};
 use crate::coordination::context::Context;
 use crate::coordination::policy::Policy;
 use crate::coordination::{Coordinator, Operation, Work};
@@ -36,8 +36,13 @@ use crate::storage::joinable::Register;
 
 /// The number of keys at which a coordinator forgets its floors. That costs each key one rejected attempt.
 const FLOORS_MAX: usize = 1_024;
+/// The time in which a floor advances by one nanosecond.
+const FLOOR_STEP_NS: u64 = 1_000_000;
 
-/// The latest timestamps of the keys whose writes were rejected.
+/// Estimates of the latest timestamps of the keys whose writes were rejected, as of the monotonic time 0.
+///
+/// An estimate advances by a nanosecond per millisecond. It thus overtakes the writes that other nodes coordinate
+/// meanwhile, which add a nanosecond each. A faster one would exceed every clock, which the checkers assume impossible.
 #[derive(Debug, Default)]
 pub(in crate::coordination) struct Floors(BTreeMap<Key, WallTime>);
 
@@ -57,12 +62,17 @@ pub(super) struct Order {
 }
 
 impl Floors {
-    fn raise(&mut self, key: &Key, stamp: WallTime) {
+    /// Records that `key` had the timestamp `stamp` at `time`.
+    fn raise(&mut self, key: &Key, stamp: WallTime, time: Time) {
         if self.0.len() >= FLOORS_MAX && !self.0.contains_key(key) {
             self.0.clear();
         }
         let floor = self.0.entry(key.clone()).or_default();
-        *floor = stamp.max(*floor);
+        floor.0 = floor.0.max(stamp.0.saturating_sub(time.0 / FLOOR_STEP_NS));
+    }
+
+    fn at(&self, key: &Key, time: Time) -> Option<WallTime> {
+        self.0.get(key).map(|floor| WallTime(floor.0.saturating_add(time.0 / FLOOR_STEP_NS)))
     }
 }
 
@@ -112,12 +122,12 @@ impl Coordinator {
             return stamp;
         }
         let stored = cx.storage.lww().version_since(key, stamp).map(|version| version.stamp);
-        let floor = self.floors.0.get(key).copied();
+        let floor = self.floors.at(key, cx.node.now.time);
         let Some(known) = stored.max(floor).filter(|known| *known >= stamp) else { return stamp };
 
         let raised = WallTime(known.0.saturating_add(1));
         if floor.is_some() {
-            self.floors.raise(key, raised);
+            self.floors.raise(key, raised, cx.node.now.time);
         }
         cx.node.counters.writes_reordered += 1;
         raised
@@ -143,7 +153,7 @@ impl Coordinator {
 
         order.rejected.insert(from);
         order.newest = order.newest.max(newer.stamp);
-        self.floors.raise(key, newer.stamp);
+        self.floors.raise(key, newer.stamp, Time(cx.node.now.time.0.saturating_sub(newer.age_ns.unwrap_or(0))));
         if order.is_exposed || !write.acknowledged.is_empty() {
             self.fail_if_rejected::<Register>(cx, id);
         } else if order.rejected.len() == write.asked.len() {
@@ -164,7 +174,7 @@ impl Coordinator {
     fn restamp(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let operation = self.remove_operation::<Register>(cx, id);
         let Some(Operation { requester, key, work: Work::Write(mut write), .. }) = operation else { return };
-        self.floors.raise(&key, write.order.newest);
+        self.floors.raise(&key, write.order.newest, cx.node.now.time);
         write.update.stamp = self.follow_known_versions(cx, &key, write.update.stamp);
         write.order = Order { is_settled: true, ..Order::new(cx.node.now) };
         self.repeat_write(cx, requester, key, write, "clock skew was detected");
@@ -174,7 +184,6 @@ impl Coordinator {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::common::types::Time;
 
     const MS: u64 = 1_000_000;
 
@@ -197,10 +206,19 @@ mod tests {
     }
 
     #[test]
+    fn a_floor_overtakes_the_writes_of_other_nodes() {
+        let key = Key(alloc::vec![1]);
+        let mut floors = Floors::default();
+        floors.raise(&key, WallTime(1_000), Time(100 * MS));
+        floors.raise(&key, WallTime(1_001), Time(200 * MS));
+        assert_eq!(floors.at(&key, Time(300 * MS)), Some(WallTime(1_200)));
+    }
+
+    #[test]
     fn the_floors_are_bounded() {
         let mut floors = Floors::default();
         for number in 0..=FLOORS_MAX {
-            floors.raise(&Key(number.to_be_bytes().to_vec()), WallTime(1));
+            floors.raise(&Key(number.to_be_bytes().to_vec()), WallTime(1), Time(0));
         }
         assert_eq!(floors.0.len(), 1);
     }
