@@ -2,7 +2,7 @@
 //!
 //! The replicas of a busy key differ most of the time. Such a difference has an age only while one replica keeps the
 //! same value. Every write has its own value, so a replica cannot have changed and returned to it between two polls.
-//! The same holds for the sum of a counter. Each element of a set and each message has a difference of its own.
+//! A counter's sum is treated like such a value. Each element of a set and each message has a difference of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -63,7 +63,10 @@ impl References {
             ("command", &service["command"], &mut role.command),
             ("health_check", &test, &mut role.health_check),
         ] {
-            let Some(command) = command.as_mut().filter(|_| has_reference(written)) else { continue };
+            if !has_reference(written) {
+                continue;
+            }
+            let Some(command) = command.as_mut() else { continue };
             let (words, values) = self.convert_command(written);
             if !values.iter().map(|value| escape_placeholders(value, "{brace}")).eq(command.iter().cloned()) {
                 differing.push(key.to_owned());
@@ -95,7 +98,10 @@ impl References {
             return Some(self.add(variable, format!("{{variable: {}}}", scalar(variable))));
         }
         let content = self.written[key][name]["content"].take();
-        let template = content.as_str().filter(|_| has_reference(&content))?;
+        if !has_reference(&content) {
+            return None;
+        }
+        let template = content.as_str()?;
         Some(self.convert(template, "{literal.brace}").text)
     }
 

@@ -120,8 +120,10 @@ pub(crate) fn agreement_limit(plan: &Plan) -> Option<u64> {
 /// Returns whether a set or a counter is polled even after the last restart. A read may repair a key, so such a key
 /// cannot be a witness of anti-entropy. A busy counter shows no difference, so some cold keys are polled too.
 pub(crate) fn is_always_polled(plan: &Plan, key: &str) -> bool {
-    let number = key.strip_prefix('k').and_then(|digits| digits.parse::<u64>().ok());
-    let Some(number) = number.filter(|_| plan.runs_workload()) else { return false };
+    if !plan.runs_workload() {
+        return false;
+    }
+    let Some(number) = key.strip_prefix('k').and_then(|digits| digits.parse::<u64>().ok()) else { return false };
     let load = plan.workload.load();
     let stays_in_use = load.key_life_ms == 0 && number < u64::from(load.keys);
     let has_partitions = plan.faults.iter().any(|planned| separates_nodes(&planned.fault));

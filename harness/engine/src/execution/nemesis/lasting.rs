@@ -62,7 +62,8 @@ impl Nemesis<'_> {
         let fault = self.fault(index).clone();
         let mut report = self.ledger.reports.get(&index).expect("an injected fault has a report").clone();
         let since = self.recovery_waits.replicated_until.or(report.from).unwrap_or(0).saturating_sub(SECOND);
-        let copies = self.observer.filter(|_| self.plan.has_local_reads()).and_then(|observer| observer.copies());
+        let copies =
+            if self.plan.has_local_reads() { self.observer.and_then(|observer| observer.copies()) } else { None };
         let mut nodes = HalfConnected::new(Loss::new(&fault, &self.probe.members(), affected), copies, since);
         self.find_serving_nodes(&mut nodes).await;
 

@@ -108,7 +108,7 @@ impl Nemesis<'_> {
     /// Returns a problem of a fault. If no step of the fault has failed, it lacked an effect at its heal, or the run
     /// ended before its recovery.
     pub(super) fn problem(&self, index: usize, kind: ProblemKind, message: String) -> Problem {
-        let healed = self.ledger.reports[&index].to.filter(|_| kind == ProblemKind::FaultDidNotBite);
+        let healed = if kind == ProblemKind::FaultDidNotBite { self.ledger.reports[&index].to } else { None };
         let time = self.ledger.failed_at.get(&index).copied().or(healed).unwrap_or(self.now());
         Problem::new(kind, message).at(time).of_fault(&self.plan.faults[index].id)
     }

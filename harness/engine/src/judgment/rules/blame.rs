@@ -103,7 +103,7 @@ fn onset(run: &Run<'_>, incident: &Incident) -> Option<u64> {
 /// Returns a violation of the same model that had occurred before `end`.
 fn violation_before(run: &Run<'_>, verdict: &Verdict, end: u64) -> Option<Verdict> {
     let wrong_step = run.facts.steps.iter().find(|it| it.status == StepStatus::Violated && verdict.checker == STEPS);
-    let exit = run.first_exit().filter(|_| verdict.checker == RESTARTS);
+    let exit = if verdict.checker == RESTARTS { run.first_exit() } else { None };
     if let Some(time) =
         first_match_time(verdict).or(overdue_at(verdict)).or(wrong_step.and_then(|step| step.to)).or(exit)
     {

@@ -16,7 +16,10 @@ use crate::record::{Observation, RunRecord, StepStatus, is_write};
 pub(super) fn uncovered_steps(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let model = verdict.checker.as_str();
     let plan = run.plan?;
-    let exemption = plan.exemptions.get(model).filter(|_| verdict.judgement == Judgement::Violated)?;
+    if verdict.judgement != Judgement::Violated {
+        return None;
+    }
+    let exemption = plan.exemptions.get(model)?;
 
     let mut reads = BTreeSet::new();
     for (step, report) in plan.steps.iter().zip(&run.facts.steps) {

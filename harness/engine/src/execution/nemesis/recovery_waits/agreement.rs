@@ -36,7 +36,10 @@ impl<'a> Nemesis<'a> {
     /// Waits before the fault at `index`, which the plan puts `gap_ms` after the previous step.
     pub(super) async fn await_agreement_before(&mut self, index: usize, gap_ms: u64) -> HarnessResult<()> {
         let may_wait = !self.plan.abilities().reports_status && !self.triggers.is_armed() && self.limit() > 0;
-        let Some(observer) = self.comparing_observer().filter(|_| may_wait) else { return Ok(()) };
+        if !may_wait {
+            return Ok(());
+        }
+        let Some(observer) = self.comparing_observer() else { return Ok(()) };
         let is_overlapped = !self.obstructing().is_empty();
         if is_overlapped && !may_stop_nodes(self.plan, self.fault(index)) {
             return Ok(());
@@ -123,7 +126,7 @@ impl<'a> Nemesis<'a> {
 
     /// Returns the observer if its differences can still decide a verdict.
     fn comparing_observer(&self) -> Option<&'a Observer<'a>> {
-        self.observer.filter(|_| checks_agreement(self.plan) && !self.recovery_waits.has_lasting_difference)
+        if checks_agreement(self.plan) && !self.recovery_waits.has_lasting_difference { self.observer } else { None }
     }
 
     fn note_awaited(&self, index: usize) {

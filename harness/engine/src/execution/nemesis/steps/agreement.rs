@@ -169,9 +169,10 @@ impl<'a> Nemesis<'a> {
     /// faults in which a node stops. `recovery` then sees the differences that the restart would erase.
     pub(super) async fn poll_collections_before(&mut self, script: &Script<'a>, index: usize) {
         let plan = self.plan;
-        let Some(observer) = self.observer.filter(|_| Topic::from_plan(plan) == Some(Topic::Collections)) else {
+        if Topic::from_plan(plan) != Some(Topic::Collections) {
             return;
-        };
+        }
+        let Some(observer) = self.observer else { return };
         let Task::Inject { fault, .. } = &plan.steps[index].task else { return };
         if self.triggers.has(self.index_of(fault)) || !self.obstructing().is_empty() || !self.stops_node_from(index) {
             return;
