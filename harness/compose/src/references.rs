@@ -74,7 +74,9 @@ impl References {
             *command = words;
         }
 
-        if let Some(user) = service["user"].as_str().filter(|_| role.user.is_some() && has_reference(&service["user"]))
+        if let Some(user) = service["user"].as_str()
+            && role.user.is_some()
+            && has_reference(&service["user"])
         {
             let Converted { text, value } = self.convert(user, "{");
             differing.extend((role.user.as_ref() != Some(&value)).then(|| "user".to_owned()));

@@ -221,3 +221,12 @@ fn env_files_and_references_have_the_meaning_of_compose() {
         assert!(variables.expand(invalid).is_err(), "{invalid}");
     }
 }
+
+#[test]
+fn a_secret_is_found_at_every_position_in_base64() {
+    let secret = Secret("made-up?~".to_owned());
+    for header in ["YTptYWRlLXVwP34=", "YWI6bWFkZS11cD9+", "YWI6bWFkZS11cD9-", "YWJjOm1hZGUtdXA/fg=="] {
+        let redacted = secret.redact(header);
+        assert!(redacted.replace(Secret::REDACTED, "").len() + 11 <= header.len(), "{redacted}");
+    }
+}

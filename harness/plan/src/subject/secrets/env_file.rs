@@ -74,9 +74,12 @@ impl Variables {
 
             let mut rest = text.trim_start();
             while !rest.is_empty() {
-                let line = text[..text.len() - rest.len()].matches('\n').count() + 1;
                 let after = self.read_entry(rest, file.is_raw, &mut defined)?;
-                rest = after.ok_or_else(|| VariableError::Malformed { path: path.clone(), line })?.trim_start();
+                let Some(after) = after else {
+                    let line = text[..text.len() - rest.len()].matches('\n').count() + 1;
+                    return Err(VariableError::Malformed { path, line });
+                };
+                rest = after.trim_start();
             }
         }
         Ok(defined)

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use base64::Engine;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use serde::Deserialize;
 
 use super::placeholder::split_at_placeholders;
@@ -15,6 +17,8 @@ const MIXED_CHARS_MIN: usize = 4;
 const PLAIN_CHARS_MIN: usize = 6;
 /// The length from which even a word or a number does not occur by coincidence.
 const UNIQUE_CHARS_MIN: usize = 16;
+/// The length from which a piece of Base64 does not occur by coincidence.
+const BASE64_CHARS_MIN: usize = 7;
 
 /// A secret. Its `Debug` output is redacted, and it cannot be displayed or serialized.
 #[derive(Clone, PartialEq, Eq, Deserialize)]
@@ -49,8 +53,8 @@ impl Secret {
         !self.is_switch() && text.chars().count() >= if is_mixed { MIXED_CHARS_MIN } else { PLAIN_CHARS_MIN }
     }
 
-    /// Returns the ways in which programs commonly print the secret, longest first: as it is, and
-    /// escaped for C, JSON, SQL, a shell or a URL.
+    /// Returns the ways in which programs commonly print the secret, longest first: as it is, in Base64,
+    /// and escaped for C, JSON, SQL, a shell or a URL.
     pub fn spellings(&self) -> Vec<String> {
         let json = serde_json::Value::from(self.expose()).to_string();
         let percent_encode = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
@@ -80,6 +84,7 @@ impl Secret {
         // A logger may put a prefix before each line of a key.
         all.extend(self.0.lines().map(str::trim).filter(|line| line.len() >= UNIQUE_CHARS_MIN).map(str::to_owned));
 
+        all.extend(in_base64(self.0.as_bytes()));
         all.retain(|spelling| !spelling.is_empty());
         sort_longest_first(&mut all);
         all
@@ -131,6 +136,20 @@ impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(Secret::REDACTED)
     }
+}
+
+/// Returns the Base64 characters that depend only on `bytes`, for each position that these can have in a longer text
+/// such as the `USER:PASSWORD` of an HTTP header.
+fn in_base64(bytes: &[u8]) -> Vec<String> {
+    let mut spellings = Vec::new();
+    for offset in 0..3 {
+        let shifted = [&[0; 2][..offset], bytes].concat();
+        let own = (offset * 8).div_ceil(6)..shifted.len() * 8 / 6;
+        if own.len() >= BASE64_CHARS_MIN {
+            spellings.extend([STANDARD, URL_SAFE].map(|engine| engine.encode(&shifted)[own.clone()].to_owned()));
+        }
+    }
+    spellings
 }
 
 pub(super) fn sort_longest_first(spellings: &mut Vec<String>) {
