@@ -12,6 +12,9 @@ use super::{FaultSampler, Placed, SampledFault, Timeline, sample_required, short
 use crate::Phases;
 use crate::campaign::FaultSchedule;
 
+/// The time that the nodes may need to send packets again after an outage.
+const RETURN_MS: u64 = 1_000;
+
 /// Returns all background faults, sorted by start time.
 pub(super) fn place_background(
     schedule: &FaultSchedule,
@@ -48,13 +51,14 @@ pub(super) fn place_background(
     sampled.into_iter().zip(delays_ms).map(&mut place).collect()
 }
 
-/// Starts a background fault earlier if another fault stops all of its senders for its entire duration.
+/// Starts a background fault earlier if another fault stops all of its senders for its entire duration, or until
+/// just before its end.
 pub(super) fn move_out_of_outages(background: &mut [Placed], timeline: &Timeline) {
     let mut earliest_ms = timeline.from_ms + timeline.gap_min_ms;
     for placed in background {
         let hides = |outage: &&Placed| {
             outage.from_ms <= placed.from_ms
-                && placed.until_ms <= outage.until_ms
+                && placed.until_ms <= outage.until_ms + RETURN_MS
                 && silences(&outage.fault, &placed.fault)
         };
         if let Some(outage) = timeline.placed.iter().find(hides) {
