@@ -134,8 +134,8 @@ impl NodeState {
             self.changed = time;
         }
         // Each transition of a set would store all of its elements again.
-        let changed = added.iter().chain(removed).filter(|_| contents != Contents::Sets);
-        self.timelines.add_answer(asked, time, changed, &self.contents, self.restarted);
+        let changed = if contents == Contents::Sets { Vec::new() } else { added.iter().chain(removed).collect() };
+        self.timelines.add_answer(asked, time, changed.into_iter(), &self.contents, self.restarted);
         self.returns.extend(self.serving_since.is_none().then_some(time));
         self.serving_since.get_or_insert(time);
         self.answers += 1;

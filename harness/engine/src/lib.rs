@@ -41,7 +41,7 @@ pub use judgment::run::{Expectations, options_of};
 pub use judgment::{Request, judge, library as judge};
 pub use record::delays::Delays;
 pub use record::facts::incidents::Fact;
-pub use record::facts::runtimes::{is_bug, is_crash, is_fatal_signal};
+pub use record::facts::runtimes::{is_bug, is_crash, is_fatal_signal, is_panic};
 pub use record::faults::{FAULT_INJECTION, FaultLine, UnavailableFault, UnavailableFaults};
 pub use record::histories::store_history;
 pub use record::observation::{Faults, Observation, Reply, load_observations};

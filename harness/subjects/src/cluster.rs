@@ -194,7 +194,7 @@ impl Cluster {
             node_places,
         );
         nodes.isolate(sandbox);
-        nodes.supervise(&places.subject, plan.workload.has_reads());
+        nodes.supervise(&places.subject, plan);
         crate::services::start_independent(&places, &nodes, &network)?;
 
         let prober = Arc::new(Prober::new(plan, Arc::clone(&places), clients));

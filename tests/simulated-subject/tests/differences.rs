@@ -185,3 +185,35 @@ fn forwarded_reads_do_not_end_a_wait_for_convergence() {
     run(&correct, scenario).expect(AsExpected);
     run(&with_bug(Bug::NoAntiEntropy, correct), scenario).expect_text("found a wrong result");
 }
+
+#[test]
+fn a_restart_erases_no_difference_between_sets_that_may_be_stale() {
+    let (correct, workload) = storing(DataType::Set, Case::default());
+    let mut plan = timed(&correct, &workload, &[(PAUSE, 2_000, 3_000), (CRASH, 3_300, 4_300)]);
+    plan.expect.retain(|model, _| model == "recovery");
+    plan.expect.insert("set".to_owned(), "holds".parse().unwrap());
+    with_bug(Bug::DeafAfterPause, correct).run(&plan).unwrap().expect(NotConverged).expect_text("`replicas-differ`");
+    correct.run(&plan).unwrap().expect(AsExpected);
+}
+
+#[test]
+fn a_limit_that_equals_the_default_applies_if_the_campaign_states_it() {
+    // The slow start raises the limit of a recovery to a minute.
+    let slow = repairing_every(45, with_timing(Timing { start: seconds(20), ..Timing::default() }));
+    let stated = long_healed_phase("register", "30s").replace("healed: 12s", "healed: 50s");
+    run(&slow, &stated).expect(NotConverged).expect_text("the limit of 30.0 s");
+    run(&slow, &stated.replace(", converge_within: 30s", "")).expect(AsExpected);
+}
+
+#[test]
+fn polls_that_end_long_after_the_deadline_are_no_pass() {
+    let slow = with_timing(Timing { latency: milliseconds(100), ..Timing::default() });
+    let campaign = |limit: &str| {
+        format!(
+            "workload: {{register: {{keys: 200, clients: 20, rate: 60}}}}\nexpect: {{convergence: holds}}\n\
+             phases: {{warmup: 10s, converge_within: {limit}}}"
+        )
+    };
+    run(&slow, &campaign("2s")).expect(Unknown).expect_text("may have missed the limit of 2.0 s");
+    run(&slow, &campaign("2m")).expect(AsExpected);
+}

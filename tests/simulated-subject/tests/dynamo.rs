@@ -131,6 +131,8 @@ fn the_operator_repairs_a_restored_node_before_the_next_loss() {
 fn hints_must_have_existed_and_must_be_gone() {
     let case = Case { timing: Timing { latency: milliseconds(100), ..Timing::default() }, ..operated() };
     let campaign = format!("{DELETES}\n{PARTITIONS}\nexpect: {{hints-drained: holds}}");
+    // A poll of all keys takes longer than 5 s at this latency.
+    let campaign = campaign.replace("converge_within: 5s", "converge_within: 20s");
     run(&case, &campaign).expect(AsExpected).expect_text("none is still pending");
     let idle = run(&case, "steps: [read: x]\nexpect: {hints-drained: holds}");
     idle.expect(Unknown).expect_text("hinted handoff was not tested");

@@ -7,8 +7,8 @@ use hearsay_workloads::{Expectation, RECOVERY};
 
 use super::recovery::POLL_WAIT_MAX;
 use super::{AgreementWait, Deadline, Execution, Observer, Pace, ServiceWait};
+use crate::schedule::Topic;
 use crate::schedule::polls::agreement_limit;
-use crate::schedule::{Topic, checks_agreement};
 
 /// The part of the healed phase that the recovery may use without extending the run.
 const SLACK_MAX: u64 = 500 * NS_PER_MS;
@@ -55,7 +55,7 @@ impl Execution<'_> {
 
         // The comparison of the replicas finds the other differences.
         if let Some(observer) = observer
-            && checks_agreement(self.plan)
+            && observer.compares_nodes()
         {
             let polls = Deadline::after(self.environment, POLL_WAIT_MAX);
             self.continue_while(|| !observer.has_polled_since(recovered) && !polls.has_passed()).await;

@@ -226,6 +226,9 @@ impl<'a> Observer<'a> {
 
             let count = size(&scope) as u64;
             let has_answered = is_up && self.poll(node, timeout, began, scope).await?;
+            if is_up && count > 0 {
+                self.collections.note_poll(node, has_answered);
+            }
             if has_answered {
                 previous = began;
                 self.answered.borrow_mut().insert(Node(node.0), began);

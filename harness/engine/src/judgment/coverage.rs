@@ -31,8 +31,6 @@ const NO_REPAIR: &str = "No key needed a repair that a later write, read or rest
 const MERGED_READS: &str = "The reads may have merged several replicas, which hides a stale replica. Run with \
     `read_level: one`. A subject with `levels` must give that name to a level that asks one replica.";
 const NO_STALE_READ: &str = "No read near a fault could have been stale. Raise `rate`, or lower `keys`.";
-const LATE_AGREEMENT: &str = "The nodes or the machine were too slow to show the agreement within `converge_within`, \
-    so a repair may have been late. Raise `phases.converge_within`.";
 const NO_MISSED_DELETE: &str = "No replica is known to have missed a delete. Raise `cold_keys` or `mix.delete`.";
 const NO_UNSEEN_SIBLING: &str = "No such change had to leave a value that its client had not read. Raise `cold_keys` \
     and `clients`.";
@@ -111,7 +109,6 @@ fn blind_spots(plan: &Plan, case: &Case, verdict: &Verdict, counts: &BTreeMap<St
     let lacks = |name: &str| counts.get(name) == Some(&0);
     let setting = |setting| plan.workload.load().settings.get(setting);
     let has_long_lease = setting(Setting::Lease) >= setting(Setting::Hold).or(Some(0));
-    let deadline_ms = plan.phases.healed_ms + plan.phases.converge_within_ms;
     let has_blind_writes = plan.workload.data_type() == Some(DataType::RwRegister);
     let mut records = case.recording.iter().flat_map(|recording| &recording.records);
     let is_refusal = |record: &Record| record.kind == EventType::Fail && &*record.f == "cas";
@@ -122,7 +119,6 @@ fn blind_spots(plan: &Plan, case: &Case, verdict: &Verdict, counts: &BTreeMap<St
         (lacks("stale-read-near-fault") && !case.faults.is_empty(), "stale-read-near-fault", NO_STALE_READ),
     ];
     let without_final_state = [
-        (evidence.get("converged_after_ms") > Some(&(deadline_ms as f64)), "deadline", LATE_AGREEMENT),
         (lacks("missed-delete") && has_deletes(case) && model == "convergence", "missed-delete", NO_MISSED_DELETE),
         (lacks("overwritten-sibling"), "overwritten-sibling", NO_UNSEEN_SIBLING),
         (lacks("deleted-sibling") && has_deletes(case), "deleted-sibling", NO_UNSEEN_SIBLING),

@@ -22,11 +22,10 @@ pub(crate) const DETECTION_TIME: u64 = 30_000 * NS_PER_MS;
 /// A younger difference between replicas is usually a write in flight.
 pub(crate) const DIFFERENCE_AGE_MIN: u64 = 1_000 * NS_PER_MS;
 
-/// The default of `converge_within`.
-const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
-
 /// The model in which the sets or the counters of all nodes end with every change.
 const EVENTUAL: &str = "eventual";
+/// The models of sets that allow stale reads. Only the final read through each node must have every element.
+const STALE_SET_MODELS: [&str; 2] = ["set", "set-full"];
 
 /// One in this many cold sets or counters is polled. The others can become witnesses of a repair.
 const POLLED_COLD_KEY_STEP: u64 = 4;
@@ -94,7 +93,13 @@ fn checks_recovery(plan: &Plan) -> bool {
 fn compares_collections(plan: &Plan) -> bool {
     let is_maelstrom = plan.subject.as_ref().is_some_and(|subject| subject.maelstrom().is_some());
     let is_replicated = plan.cluster.members.len() > 1 && !plan.abilities().needs_operator;
-    must_hold(plan, EVENTUAL) && checks_recovery(plan) && is_replicated && !is_maelstrom
+    let has_model = must_hold(plan, EVENTUAL) || STALE_SET_MODELS.iter().any(|model| must_hold(plan, model));
+    has_model && checks_recovery(plan) && is_replicated && !is_maelstrom
+}
+
+/// Returns whether the models allow a node never to serve a poll, as a standby does.
+pub(crate) fn allows_standbys(plan: &Plan) -> bool {
+    Topic::from_plan(plan) == Some(Topic::Collections) && !must_hold(plan, EVENTUAL)
 }
 
 /// Returns whether a recovery includes the agreement of the polled nodes.
@@ -113,8 +118,7 @@ pub(crate) fn checks_agreement(plan: &Plan) -> bool {
 /// Returns the nanoseconds for which nodes that answer may differ without a fault, if the campaign has chosen that
 /// time. The default is only a minimum, which grows with the limit of a recovery.
 pub(crate) fn agreement_limit(plan: &Plan) -> Option<u64> {
-    let limit_ms = plan.phases.converge_within_ms;
-    (limit_ms != CONVERGE_WITHIN_DEFAULT_MS).then(|| DIFFERENCE_AGE_MIN.max(limit_ms * NS_PER_MS))
+    plan.phases.limits_differences.then(|| DIFFERENCE_AGE_MIN.max(plan.phases.converge_within_ms * NS_PER_MS))
 }
 
 /// Returns whether a set or a counter is polled even after the last restart. A read may repair a key, so such a key

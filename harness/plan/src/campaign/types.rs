@@ -122,9 +122,15 @@ pub struct Phases {
     pub healed_ms: u64,
     /// The maximum time to wait for convergence after the workload ends.
     pub converge_within_ms: u64,
+    /// Whether the campaign has chosen that time, which then also limits the differences during the workload.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub limits_differences: bool,
 }
 
 impl Phases {
+    /// The time to wait for convergence if the campaign does not choose one.
+    pub const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
+
     /// Returns how long the workload runs in total.
     pub fn load_ms(&self) -> u64 {
         self.warmup_ms + self.faults_ms + self.healed_ms

@@ -6,6 +6,7 @@ use hearsay_workloads::{COMMAND, WorkloadSpec};
 use super::behavior::{Storage, Survived};
 use super::load::has_key;
 use super::{Deletes, Purpose, Subject};
+use crate::campaign::Phases;
 
 /// Keys retire all the time, so every fault leaves some that only anti-entropy can repair. The popular
 /// keys provoke races. The others live for many seconds, so they reach every replica before a fault.
@@ -24,8 +25,6 @@ pub(crate) fn is_subject(text: &str) -> bool {
 
 /// The shortest time that a node gets to recover lost data before the next fault.
 const QUIET_MIN_S: u64 = 4;
-/// The default of `converge_within`.
-const CONVERGE_WITHIN_MIN_S: u64 = 30;
 
 /// Returns the promised workloads that have a standard campaign. The first is the default.
 pub(crate) fn standard_workloads(subject: &Subject) -> Vec<&str> {
@@ -74,7 +73,7 @@ pub(crate) fn standard_campaign(subject: &Subject, path: &str, chosen: Option<&s
     }
     faults.add(subject, &survived, workload, quiet_s);
     let converge_within = match 3 * repair_s {
-        seconds if seconds > CONVERGE_WITHIN_MIN_S => format!(", converge_within: {seconds}s"),
+        seconds if seconds * 1_000 > Phases::CONVERGE_WITHIN_DEFAULT_MS => format!(", converge_within: {seconds}s"),
         _ => String::new(),
     };
 

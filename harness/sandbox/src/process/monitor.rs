@@ -8,12 +8,13 @@ use std::time::Instant;
 use hearsay_core::NodeId;
 use hearsay_engine::facts::{CrashLog, Exit};
 use hearsay_engine::store::log_times::ProcessEvent;
-use hearsay_engine::{is_bug, is_crash, is_fatal_signal};
+use hearsay_engine::{is_bug, is_crash, is_fatal_signal, is_panic};
 use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid};
 use nix::unistd::Pid;
 
 use super::pid_namespace::PidNamespace;
+use super::restarts::Failure;
 use super::{NodeDied, POLL, SIGNAL_TIMEOUT, Shared, exits, log, restarts, sidecars};
 use crate::logs;
 
@@ -97,8 +98,14 @@ impl Shared {
             && !is_expected
             && launch_failure.is_none()
         {
-            let is_fatal = is_fatal_signal(&status.to_string(), || &last_output);
-            is_expected = supervisor.covers(status, &classified, is_fatal, follows_other_role);
+            let failure = if is_fatal_signal(&status.to_string(), || &last_output) {
+                Failure::FatalSignal
+            } else if is_panic(&status.to_string(), || &last_output) {
+                Failure::Panic
+            } else {
+                Failure::Exit
+            };
+            is_expected = supervisor.covers(status, &classified, failure, follows_other_role);
             slot.circumstances.crash.take_if(|_| is_expected);
         }
 

@@ -6,7 +6,8 @@
 //! | The cluster is ready, and no fault has begun | The exit is unexpected |
 //! | The cluster has recovered | It is restarted once, because a process may notice a fault late |
 //!
-//! If the cause of an exit is in doubt, the node is restarted and the run cannot pass.
+//! If the cause of an exit is in doubt, the node is restarted and the run cannot pass. That includes a panic, which is
+//! a bug in one program and the usual reaction to a lost connection in another.
 //!
 //! Invariants:
 //! - **A node that the harness has killed or stopped stays down** until the harness starts it. The signal
@@ -20,8 +21,9 @@ use std::time::{Duration, Instant};
 
 use hearsay_core::NodeId;
 use hearsay_engine::facts::Exit;
-use hearsay_plan::Subject;
 use hearsay_plan::subject::{Ready, RestartPolicy};
+use hearsay_plan::{Plan, Subject};
+use hearsay_workloads::{Expectation, RESTARTS};
 use nix::sys::signal::Signal;
 
 use super::{NodeDied, Nodes, ProcessError, Slot, Standing};
@@ -49,6 +51,15 @@ pub enum Stage {
     Recovered,
 }
 
+/// The way in which a process has failed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Failure {
+    /// Any exit code that is no crash.
+    Exit,
+    Panic,
+    FatalSignal,
+}
+
 /// The restart policy of one node, and its record.
 pub(super) struct Supervisor {
     policy: RestartPolicy,
@@ -56,6 +67,8 @@ pub(super) struct Supervisor {
     is_job: bool,
     /// Whether a readiness check or a read shows that the node has finished starting.
     is_checked: bool,
+    /// Whether the campaign accepts a panic like any other exit.
+    may_panic: bool,
     stage: Stage,
     exits_in_stage: u32,
     started: Instant,
@@ -89,19 +102,19 @@ impl Supervisor {
         self.held_by = Some(signal);
     }
 
-    /// Returns whether an exit is expected, and schedules the restart. `is_fatal` means a fatal signal.
-    /// `follows_other_role` is the result of [`follows_other_role`].
+    /// Returns whether an exit is expected, and schedules the restart. `follows_other_role` is the result of
+    /// [`follows_other_role`].
     pub(super) fn covers(
         &mut self,
         status: ExitStatus,
         exit: &(NodeDied, Exit),
-        is_fatal: bool,
+        failure: Failure,
         follows_other_role: bool,
     ) -> bool {
         if self.is_job && (status.success() || self.policy == RestartPolicy::No) {
-            return !is_fatal;
+            return failure != Failure::FatalSignal;
         }
-        match self.classify(status, is_fatal, follows_other_role) {
+        match self.classify(status, failure, follows_other_role) {
             Ok(None) => {}
             Ok(Some(doubt)) => drop(self.doubt.get_or_insert(format!("{} exited ({status}) {doubt}", exit.0.node))),
             Err(reason) => {
@@ -128,26 +141,30 @@ impl Supervisor {
     fn classify(
         &self,
         status: ExitStatus,
-        is_fatal: bool,
+        failure: Failure,
         follows_other_role: bool,
     ) -> Result<Option<&'static str>, &'static str> {
         let may_be_starting = !self.is_checked && self.exits_in_stage == 0 && self.started.elapsed() < STABLE_AFTER_MAX;
         // A process that was about to exit anyway is not blamed for its shutdown.
         let is_shutdown = self.held_by.is_some_and(|signal| signal != Signal::SIGKILL) && self.is_stable();
+        let follows_fault = self.stage == Stage::Faults || (self.stage == Stage::Recovered && self.exits_in_stage == 0);
 
         match self.stage {
-            _ if is_fatal => Err("a fatal signal"),
+            _ if failure == Failure::FatalSignal => Err("a fatal signal"),
             _ if is_shutdown => Err("a failed shutdown"),
             _ if status.success() && self.policy != RestartPolicy::Always => Err("status 0, unless it is `always`"),
-            Stage::Startup | Stage::Faults => Ok(None),
-            Stage::Recovered if self.exits_in_stage == 0 => Ok(None),
+            Stage::Startup => Ok(None),
+            _ if follows_fault && failure == Failure::Panic && !self.may_panic => Ok(Some(
+                "with a panic, which may be a bug; if that is how it reacts to a fault, add `restarts: any` to `expect`",
+            )),
+            _ if follows_fault => Ok(None),
             _ if status.success() => Ok(Some("although no fault was active; configure it to keep running")),
             Stage::BeforeFaults if may_be_starting => {
                 Ok(Some("before any fault, but may still have been starting; give it `ready` or `health_check`"))
             }
             _ if follows_other_role => Ok(Some("while no fault was active, possibly because another role had exited")),
             Stage::BeforeFaults => Err("an exit before the first fault"),
-            Stage::Recovered => Err("repeated exits after all faults were healed"),
+            Stage::Faults | Stage::Recovered => Err("repeated exits after all faults were healed"),
         }
     }
 
@@ -178,9 +195,11 @@ impl Slot {
 }
 
 impl Nodes {
-    /// Applies a subject's restart policies, and allows its jobs to exit. `has_reads` means that a read is
-    /// part of the readiness check of the nodes that serve clients.
-    pub fn supervise(&self, subject: &Subject, has_reads: bool) {
+    /// Applies a subject's restart policies, and allows its jobs to exit.
+    pub fn supervise(&self, subject: &Subject, plan: &Plan) {
+        // A read is part of the readiness check of the nodes that serve clients.
+        let has_reads = plan.workload.has_reads();
+        let may_panic = plan.expect.get(RESTARTS) == Some(&Expectation::Any);
         for (&node, slot) in self.shared.lock().iter_mut() {
             let policy = subject.restart_policy(node);
             let is_job = subject.is_job(node);
@@ -192,6 +211,7 @@ impl Nodes {
                 is_checked: subject.for_node(node).ready != Ready::default()
                     || role.is_some_and(|(_, role)| role.health_check.is_some())
                     || (has_reads && subject.serves_clients(node)),
+                may_panic,
                 stage: Stage::Startup,
                 exits_in_stage: 0,
                 started: Instant::now(),

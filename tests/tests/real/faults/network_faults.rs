@@ -109,6 +109,13 @@ fn a_partition_can_reject_connections() {
 }
 
 #[test]
+fn a_partition_of_a_port_without_traffic_tests_nothing() {
+    require!(python);
+    let place = workspace("gives-up", "partition: {target: broker, ports: 8001, reject: true, for: 3s}", 40);
+    place.run_line("run campaign.yaml --seed 1").expect_code(2).expect_output("check `protocol`, `ports`");
+}
+
+#[test]
 fn links_can_drop_only_large_packets() {
     require!(python, tun);
     check("links: {mtu: 1000, for: 3s}", "large-packets", LOSES_FEED);

@@ -122,6 +122,15 @@ fn a_restart_policy_does_not_hide_a_fatal_signal() {
 }
 
 #[test]
+fn a_restart_policy_covers_a_panic_only_if_the_campaign_allows_it() {
+    require!(python);
+
+    let place = with_worker(&NEEDS_DB.replace("exit 3", "exit 101"));
+    run(&place, OUTAGE).expect_code(2).expect_output("with a panic");
+    run(&place, &format!("{OUTAGE}\nexpect: {{restarts: any}}")).expect_code(0);
+}
+
+#[test]
 fn a_restart_policy_does_not_hide_an_exit_without_a_fault() {
     require!(python);
 

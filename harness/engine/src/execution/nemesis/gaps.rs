@@ -19,8 +19,8 @@ pub(super) struct Gaps<'a> {
     idle_faults: Vec<usize>,
     /// For each healed partition, whether it dropped only probes.
     partitions_probed: Vec<bool>,
-    /// For each name of a fault that affects only some traffic, whether it has met any.
-    met_traffic: BTreeMap<String, bool>,
+    /// For each fault that affects only some traffic, whether it has met any.
+    met_traffic: BTreeMap<usize, bool>,
     /// The faults on connections that saw no reply.
     pub(super) without_replies: BTreeSet<usize>,
     /// The maintenance commands that failed.
@@ -108,7 +108,7 @@ impl Nemesis<'_> {
             .partitions_probed
             .extend(matches!(fault, Fault::Partition { .. }).then(|| healed.get("probes").is_some()));
         if let Some(met_traffic) = met_traffic {
-            *self.gaps.met_traffic.entry(report.name.clone()).or_default() |= met_traffic;
+            self.gaps.met_traffic.insert(index, met_traffic);
         }
         // If the servers use only another protocol, a fault on TCP must not pass for a test of them.
         if spared_connections && healed.get("non_tcp_packets").is_none() {
@@ -129,16 +129,33 @@ impl Nemesis<'_> {
         }
     }
 
-    /// Reports the network faults that never met any traffic, in which case the nodes may use another channel.
+    /// Reports the network faults that never met any traffic.
+    ///
+    /// A system that sends nothing during a fault has withstood it, for example by caching its names. But a filter of
+    /// `protocol` and `ports` describes traffic that the campaign expects, so it is wrong if it never matches.
     fn report_probed_links(&self, outcome: &mut RunOutcome) {
         if !self.gaps.partitions_probed.is_empty() && !self.gaps.partitions_probed.contains(&false) {
-            let note = "weaker evidence: the partitions dropped only probes, because no node used a blocked link";
-            outcome.notes.push(note.to_owned());
+            outcome.notes.push("the partitions dropped only probes, because no node used a blocked link".to_owned());
         }
 
-        // These faults did happen, and a system without such traffic has withstood them.
-        let note = |name| format!("weaker evidence: `{name}` affected only probes, because no node sent such traffic");
-        outcome.notes.extend(self.gaps.met_traffic.iter().filter(|it| !it.1).map(|(name, _)| note(name)));
+        let traffic_of = |index: usize| match self.fault(index) {
+            Fault::FilteredPartition { filter, .. } => filter.to_string(),
+            fault => fault.title(),
+        };
+        let effective = self.gaps.met_traffic.iter().filter(|(_, has_met)| **has_met);
+        let mut known = BTreeSet::from_iter(effective.map(|(index, _)| traffic_of(*index)));
+        for &index in self.gaps.met_traffic.keys() {
+            if !known.insert(traffic_of(index)) {
+                continue;
+            }
+            let fault = self.fault(index);
+            let message = format!("`{}` affected only probes, because no node sent such traffic", fault.title());
+            if matches!(fault, Fault::FilteredPartition { .. }) && !self.plan.abilities().has_known_protocol {
+                self.report_untested(outcome, index, format!("{message}; check `protocol`, `ports` and `target`"));
+            } else {
+                outcome.notes.push(message);
+            }
+        }
     }
 
     /// Reports the links on which no fault of some kind affected a connection.

@@ -12,8 +12,8 @@ use hearsay_workloads::{Action, Expectation, RECOVERY};
 
 use super::Nemesis;
 use super::waits::{DELIBERATE_GAP_MS, TICK, TOLERANCE_MAX};
-use crate::execution::ServiceWait;
 use crate::execution::recovery::POLL_WAIT_MAX;
+use crate::execution::{Observer, ServiceWait};
 use crate::record::CONFIRMATION;
 use crate::schedule::checks_agreement;
 use crate::schedule::polls::setup;
@@ -78,7 +78,8 @@ impl Nemesis<'_> {
     /// Ends the warm-up or a calm period, before a fault is injected.
     pub(super) fn end_calm(&self) {
         self.environment.facts().recovery.get_or_insert_default().warmup_end.get_or_insert(self.now());
-        self.environment.facts().recovery.get_or_insert_default().follows_differences = checks_agreement(self.plan);
+        let compares_nodes = self.observer.is_some_and(Observer::compares_nodes);
+        self.environment.facts().recovery.get_or_insert_default().follows_differences = compares_nodes;
         if let Some(pace) = self.environment.pace() {
             pace.state().service.restart(None);
         }

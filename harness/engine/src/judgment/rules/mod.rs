@@ -6,6 +6,7 @@ pub(crate) mod evidence;
 mod exemptions;
 mod failure;
 pub(crate) mod final_reads;
+mod late_agreement;
 mod late_nodes;
 mod lost_replicas;
 mod parts;

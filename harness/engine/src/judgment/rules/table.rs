@@ -4,8 +4,8 @@ use hearsay_checkers::Judgement;
 
 use super::Action::{self, Blame, Change, Recorded, Refuse, Revise, ReviseAll, Unavailable};
 use super::{
-    Rule, blame, evidence, exemptions, final_reads, late_nodes, lost_replicas, programs, replies, step_keys,
-    unexercised,
+    Rule, blame, evidence, exemptions, final_reads, late_agreement, late_nodes, lost_replicas, programs, replies,
+    step_keys, unexercised,
 };
 use crate::record::facts::incidents::Cause;
 use crate::record::problem::ProblemKind::{
@@ -57,6 +57,8 @@ pub const RULES: &[Rule] = &[
         "A subject had no opportunity for any anomaly that characterizes the model."),
     rule("no-repair", RefusesPass, Revise(evidence::no_repair),
         "A set or a counter was changed during a partition, and no key shows a repair."),
+    rule("late-agreement", RefusesPass, Revise(late_agreement::late_agreement),
+        "The polls were so slow that they first showed the agreement of the nodes after its deadline."),
     rule("late-node", Exempts, Revise(late_nodes::exempt_late_nodes),
         "A restarted or new node of Hearsay lacks an earlier broadcast, and the cluster has no periodic exchange."),
     rule("unsettled-change", Exempts, Revise(evidence::unsettled_change),

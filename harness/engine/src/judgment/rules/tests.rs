@@ -195,6 +195,15 @@ const BOUNDARIES: &[Boundary] = &[
             edn(either(applies, 1_100, 100), "ok", ":add, :value 1") + &read(4_000, "n1") + &read(19_100, "n2");
         Fixture::new(campaign, &(history + PHASES)).given("eventual", "")
     }),
+    boundary("late-agreement", [Unknown, AsExpected], |applies| {
+        let asked = 19_000_000_000;
+        let time = asked + either(applies, 34, 32) * 1_000_000_000;
+        let answer =
+            Observation::Answer { time, asked, node: NodeId(1), added: vec![Item::Number(2)], removed: vec![] };
+        let campaign = "subject: serf\nworkload: {membership: {}}\nphases: {warmup: 1s}";
+        let fixture = Fixture::new(campaign, &format!("{CORRECT}{PHASES}")).given("membership", "");
+        fixture.with(|it| it.record.records.to_mut().observations = vec![answer, Observation::End { time, waited: 0 }])
+    }),
     boundary("late-node", [AsExpected, NotConverged], |applies| {
         let campaign = format!(
             "cluster: {{nodes: 2, dissemination: {{exchange_interval: {}}}}}\nworkload: {{broadcast: {{rate: 2, clients: 2}}}}\nphases: {{warmup: 1s}}\n\

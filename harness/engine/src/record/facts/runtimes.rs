@@ -206,8 +206,16 @@ pub fn is_bug<'a>(status: &str, log: impl FnOnce() -> &'a str) -> bool {
 /// Returns whether a process died of a signal such as SIGSEGV or SIGABRT. A panic does not count, because
 /// many programs use it for ordinary errors.
 pub fn is_fatal_signal<'a>(status: &str, log: impl FnOnce() -> &'a str) -> bool {
-    let is_panic = [PANICKED, GO_PANICKED].iter().any(|code| status == format!("exit status: {code}"));
-    Severity::of_status(status, log) >= if is_panic { Severity::Bug } else { Severity::Abort }
+    Severity::of_status(status, log) >= if has_code_of_panic(status) { Severity::Bug } else { Severity::Abort }
+}
+
+/// Returns whether an exit status and the end of the `log` show a panic of Rust or Go.
+pub fn is_panic<'a>(status: &str, log: impl FnOnce() -> &'a str) -> bool {
+    has_code_of_panic(status) && Severity::of_status(status, log) >= Severity::Abort
+}
+
+fn has_code_of_panic(status: &str) -> bool {
+    [PANICKED, GO_PANICKED].iter().any(|code| status == format!("exit status: {code}"))
 }
 
 /// Returns whether an exit status, as the standard library prints it, is a failure even if the

@@ -130,11 +130,11 @@ pub(super) const PHASES_KEYS: &[KeySpec] = &[
     key!("faults", PHASE, default "0s",
         "How long the workload runs while faults are injected. Required if the campaign has `faults`."),
     key!("healed", PHASE, default "0s", "How long the workload runs after the cluster has recovered from all faults."),
-    key!("converge_within", PHASE, default "30s",
+    key!("converge_within", PHASE, unset "30s, but only after the workload",
         "The maximum time to wait for the replicas to converge after the workload ends. For a subject, the final \
          reads are repeated until they succeed and show all acknowledged data, or until this time has passed. \
-         It also limits each wait for the cluster to recover from a fault, which may last at least 30s. A value \
-         other than the default also limits how long the nodes may differ during the workload."),
+         It also limits each wait for the cluster to recover from a fault, which may last at least 30s. If you \
+         set it, it also limits how long the nodes may differ during the workload."),
 ];
 
 /// The keys under `faults`.
@@ -199,7 +199,7 @@ pub(super) const SWARM_KEYS: &[KeySpec] = &[
          `expect` requires a model to hold."),
     key!("write_level", Shape::OneOrMore(&workload::WRITE_LEVELS), unset "not varied",
         "The write levels to choose from. Levels that need more replicas than a run has are skipped. Not allowed \
-         with `expect`."),
+         if `expect` requires a model to hold."),
     key!("hints", Shape::OneOrMore(shape_of("hints")), unset "not varied",
         "The hinted handoff modes to choose from. Not allowed if `expect` requires a model to hold."),
     key!("sloppy", Shape::OneOrMore(&Shape::Boolean), unset "not varied",

@@ -364,12 +364,20 @@ fn read_name(node: &Node, reader: &mut Reader) -> Option<String> {
 /// The maximum of the number of operations times `txn_length`. A plan file stores every step.
 const STEPS_MAX: u64 = 4 * OPERATIONS_MAX;
 
+/// Reads `phases.converge_within`.
+fn read_converge_within(phases: &Fields<'_>, reader: &mut Reader) -> Option<u64> {
+    match phases.get("converge_within") {
+        Some(_) => phases.number("converge_within", reader),
+        None => Some(Phases::CONVERGE_WITHIN_DEFAULT_MS),
+    }
+}
+
 /// Reads `phases`. Also returns the position to report if the fault phase is too short.
 fn read_phases(node: &Node, faults: Option<&Node>, reader: &mut Reader) -> Option<(Phases, Place)> {
     let fields = reader.section(node, "phases", PHASES_KEYS)?;
     let warmup_ms = fields.number("warmup", reader);
     let healed_ms = fields.number("healed", reader);
-    let converge_within_ms = fields.number("converge_within", reader);
+    let converge_within_ms = read_converge_within(&fields, reader);
     let faults_node = if faults.is_some() { fields.need("faults", reader) } else { fields.get("faults") };
     let faults_ms = if faults.is_some() && faults_node.is_none() { None } else { fields.number("faults", reader) };
     if faults.is_none()
@@ -384,6 +392,7 @@ fn read_phases(node: &Node, faults: Option<&Node>, reader: &mut Reader) -> Optio
         faults_ms: faults_ms?,
         healed_ms: healed_ms?,
         converge_within_ms: converge_within_ms?,
+        limits_differences: fields.get("converge_within").is_some(),
     };
     Some((phases, faults_node.map_or(node.place, |node| node.place)))
 }

@@ -11,13 +11,12 @@ use serde_json::Value;
 
 use super::{FlowMap, NotExpressible, SUBJECT_FILE, flow, list, serialized, string};
 use crate::Plan;
-use crate::campaign::{default_cluster, is_setting, keys_of_workload};
+use crate::campaign::{Phases, default_cluster, is_setting, keys_of_workload};
 use crate::measures::Measure;
 use crate::script::{COMMAND_PREFIX, STEPS, verbs};
 use crate::subject::{self, Direction, Subject, standard_workloads};
 use crate::targets::count;
 
-const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
 const OVERDUE_SKIP_DEFAULT_MS: u64 = 1_000;
 /// The settings of a workload that also apply to the operations of steps.
 const SETTINGS_OF_STEPS: [&str; 5] = ["isolation", "lease", "max_staleness", "max_stale_reads", "page"];
@@ -45,8 +44,9 @@ pub(super) fn write(plan: &Plan, about: &str) -> Result<(String, Option<String>)
     let preload = plan.preload.map(|preload| crate::Preload { within_ms: None, ..preload });
     sections.add_some("preload", preload.map(|preload| flow(&serialized(&preload))));
 
-    let deadline_ms = Some(plan.phases.converge_within_ms).filter(|ms| *ms != CONVERGE_WITHIN_DEFAULT_MS);
-    sections.add_some("phases", deadline_ms.map(|ms| format!("{{converge_within: {}}}", show_ms(ms))));
+    if plan.phases.limits_differences || plan.phases.converge_within_ms != Phases::CONVERGE_WITHIN_DEFAULT_MS {
+        sections.add("phases", format!("{{converge_within: {}}}", show_ms(plan.phases.converge_within_ms)));
+    }
     sections.add_some("limits", (!plan.limits.is_empty()).then(|| limits(plan)));
     for (key, patterns) in
         [("forbidden_logs", &plan.log_patterns.forbidden), ("allowed_logs", &plan.log_patterns.allowed)]

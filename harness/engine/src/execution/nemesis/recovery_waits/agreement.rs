@@ -22,8 +22,8 @@ use hearsay_support::NS_PER_MS;
 use crate::execution::recovery::POLL_WAIT_MAX;
 use crate::execution::{AgreementWait, Nemesis, Observer};
 use crate::record::SECOND;
+use crate::schedule::may_stop_nodes;
 use crate::schedule::polls::DIFFERENCE_AGE_MIN;
-use crate::schedule::{checks_agreement, may_stop_nodes};
 
 /// The time for which a healed cluster takes writes before a fault that would erase every difference.
 const WRITING_MIN: u64 = 2 * SECOND;
@@ -126,7 +126,7 @@ impl<'a> Nemesis<'a> {
 
     /// Returns the observer if its differences can still decide a verdict.
     fn comparing_observer(&self) -> Option<&'a Observer<'a>> {
-        if checks_agreement(self.plan) && !self.recovery_waits.has_lasting_difference { self.observer } else { None }
+        self.observer.filter(|observer| observer.compares_nodes() && !self.recovery_waits.has_lasting_difference)
     }
 
     fn note_awaited(&self, index: usize) {

@@ -93,10 +93,12 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
     doubtful
 }
 
-/// Returns whether the nodes must agree between the faults. Messages count only if the faults have waited for them.
+/// Returns whether the nodes must agree between the faults. Messages, sets and counters count only if the faults
+/// have waited for them.
 fn is_compared(Examination { run, plan, .. }: &Examination<'_, '_>) -> bool {
     let follows_differences = run.facts.recovery.as_ref().is_some_and(|facts| facts.follows_differences);
-    checks_agreement(plan) && (follows_differences || Topic::from_plan(plan) != Some(Topic::Deliveries))
+    checks_agreement(plan)
+        && (follows_differences || matches!(Topic::from_plan(plan), Some(Topic::Views | Topic::Replicas)))
 }
 
 /// Returns whether the polls after the workload show a difference.

@@ -136,6 +136,7 @@ pub(in crate::campaign::parse) fn read_phases(
             reader.note(error.help("use a step such as `wait: 2s` instead"));
         }
     }
-    let converge_within_ms = fields.number("converge_within", reader)?;
-    Some(Phases { warmup_ms: 0, faults_ms: nominal_ms(steps), healed_ms: 0, converge_within_ms })
+    let converge_within_ms = crate::campaign::parse::read_converge_within(&fields, reader)?;
+    let limits_differences = fields.get("converge_within").is_some();
+    Some(Phases { warmup_ms: 0, faults_ms: nominal_ms(steps), healed_ms: 0, converge_within_ms, limits_differences })
 }
