@@ -248,7 +248,7 @@ impl Coordinator {
         let to = asked.clone();
         let pending_owners = pending.clone();
 
-        order.is_exposed |= is_hinted || !pending.is_empty() || asked.contains_key(&cx.node.identity);
+        order.is_exposed |= is_replica || !pending.is_empty();
         let mut work = WriteState::<P> {
             needed,
             zones: needed.zones(cx),
@@ -429,7 +429,7 @@ impl Coordinator {
 
     /// Counts an acknowledgement for a write in flight, and responds once the level is reached.
     pub(super) fn on_write_acknowledged<P: Policy>(&mut self, cx: &mut Context<'_>, from: NodeId, id: OperationId) {
-        if self.fail_if_rejected::<P>(cx, id) {
+        if self.handle_ack_after_rejection::<P>(cx, from, id) {
             return;
         }
         let operation = P::requests_mut(self).operations.get_mut(&id);

@@ -11,9 +11,12 @@
 //! - That version arrived before the time of its timestamp.
 //! - The answer arrives before the time at which the replica sent it.
 //!
-//! If every recipient has then rejected the write, the coordinator repeats it with a later timestamp. Otherwise the
-//! write fails as indeterminate, because a value with two timestamps could be read before and after another write.
-//! The client's next attempt gets the later timestamp.
+//! If every replica that received the write has then rejected it, the coordinator repeats it with a later timestamp.
+//! Otherwise the write fails as indeterminate, because a value with two timestamps could be read before and after
+//! another write. The client's next attempt gets the later timestamp.
+//!
+//! A hint with the first timestamp does not prevent the repetition, or writes would fail for as long as a replica is
+//! down. The repetition replaces that hint, and a read that overlaps the write's quorum prefers the newer version to it.
 //!
 //! A raised timestamp affects only its key, so that one wrong clock cannot move all timestamps into the future.
 //!
@@ -51,7 +54,7 @@ pub(in crate::coordination) struct Floors(BTreeMap<Key, WallTime>);
 pub(super) struct Order {
     /// The clocks at the moment when the write got its timestamp.
     began: Now,
-    /// Whether a node that is not going to reject the write may have stored it.
+    /// Whether a replica that is not going to reject the write may have stored it.
     pub(super) is_exposed: bool,
     /// Whether the timestamp is known to follow those of all earlier writes.
     is_settled: bool,
@@ -154,23 +157,39 @@ impl Coordinator {
         order.rejected.insert(from);
         order.newest = order.newest.max(newer.stamp);
         self.floors.raise(key, newer.stamp, Time(cx.node.now.time.0.saturating_sub(newer.age_ns.unwrap_or(0))));
-        if order.is_exposed || !write.acknowledged.is_empty() {
+        let mut replicas = write.asked.iter().filter(|(node, owner)| node == owner).map(|(node, _)| node);
+        if order.is_exposed || replicas.clone().any(|replica| write.acknowledged.contains(replica)) {
             self.fail_if_rejected::<Register>(cx, id);
-        } else if order.rejected.len() == write.asked.len() {
+        } else if replicas.all(|replica| order.rejected.contains(replica)) {
             self.restamp(cx, id);
         }
     }
 
-    /// Fails a write that some node may have stored, if another has rejected it. Returns whether it did.
-    pub(super) fn fail_if_rejected<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) -> bool {
+    /// Handles an acknowledgment of a write that a replica has rejected, and returns whether one has. The
+    /// acknowledgment of a fallback means only that it holds a hint.
+    pub(super) fn handle_ack_after_rejection<P: Policy>(
+        &mut self,
+        cx: &mut Context<'_>,
+        from: NodeId,
+        id: OperationId,
+    ) -> bool {
         let Some(Work::Write(write)) = P::requests(self).work(id) else { return false };
-        let Some(message) = write.order.rejection() else { return false };
-        cx.node.counters.writes_misordered += 1;
-        self.finish::<P>(cx, id, ClientResponse::Failed(ClientError { kind: ClientErrorKind::Timeout, message }));
-        true
+        let is_rejected = !write.order.rejected.is_empty();
+        if is_rejected && write.asked.get(&from).is_none_or(|owner| *owner == from) {
+            self.fail_if_rejected::<P>(cx, id);
+        }
+        is_rejected
     }
 
-    /// Repeats a write that no node has stored, with a timestamp that follows those of all its replicas.
+    /// Fails a write that some replica may have stored, if another has rejected it.
+    fn fail_if_rejected<P: Policy>(&mut self, cx: &mut Context<'_>, id: OperationId) {
+        let Some(Work::Write(write)) = P::requests(self).work(id) else { return };
+        let Some(message) = write.order.rejection() else { return };
+        cx.node.counters.writes_misordered += 1;
+        self.finish::<P>(cx, id, ClientResponse::Failed(ClientError { kind: ClientErrorKind::Timeout, message }));
+    }
+
+    /// Repeats a write that no replica has stored, with a timestamp that follows those of all its replicas.
     fn restamp(&mut self, cx: &mut Context<'_>, id: OperationId) {
         let operation = self.remove_operation::<Register>(cx, id);
         let Some(Operation { requester, key, work: Work::Write(mut write), .. }) = operation else { return };
