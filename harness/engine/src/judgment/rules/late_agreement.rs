@@ -11,8 +11,9 @@ use crate::schedule::Topic;
 const POLL_TIME_MIN: u64 = 1_000 * NS_PER_MS;
 
 /// Refuses a pass if the polls first showed the agreement after its deadline, because a repair may then have been late.
+/// The default deadline is no requirement of the user. It only ends the wait for nodes that still differ.
 pub(super) fn late_agreement(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
-    let plan = run.plan?;
+    let plan = run.plan.filter(|plan| plan.phases.limits_differences)?;
     if verdict.judgement != Judgement::Holds || !Topic::from_plan(plan)?.checkers().contains(&verdict.checker.as_str())
     {
         return None;

@@ -58,7 +58,7 @@ pub const RULES: &[Rule] = &[
     rule("no-repair", RefusesPass, Revise(evidence::no_repair),
         "A set or a counter was changed during a partition, and no key shows a repair."),
     rule("late-agreement", RefusesPass, Revise(late_agreement::late_agreement),
-        "The polls were so slow that they first showed the agreement of the nodes after its deadline."),
+        "The polls were so slow that they first showed the agreement of the nodes after the `converge_within` that the campaign sets."),
     rule("late-node", Exempts, Revise(late_nodes::exempt_late_nodes),
         "A restarted or new node of Hearsay lacks an earlier broadcast, and the cluster has no periodic exchange."),
     rule("unsettled-change", Exempts, Revise(evidence::unsettled_change),

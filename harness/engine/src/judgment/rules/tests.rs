@@ -200,7 +200,7 @@ const BOUNDARIES: &[Boundary] = &[
         let time = asked + either(applies, 34, 32) * 1_000_000_000;
         let answer =
             Observation::Answer { time, asked, node: NodeId(1), added: vec![Item::Number(2)], removed: vec![] };
-        let campaign = "subject: serf\nworkload: {membership: {}}\nphases: {warmup: 1s}";
+        let campaign = "subject: serf\nworkload: {membership: {}}\nphases: {warmup: 1s, converge_within: 30s}";
         let fixture = Fixture::new(campaign, &format!("{CORRECT}{PHASES}")).given("membership", "");
         fixture.with(|it| it.record.records.to_mut().observations = vec![answer, Observation::End { time, waited: 0 }])
     }),
