@@ -146,7 +146,9 @@ fn exited(cluster: &Cluster, died: NodeDied) -> Trouble {
 
 async fn wait_until_ready(cluster: &Cluster, died: &mut Receiver<NodeDied>, within: Duration) -> Result<(), Trouble> {
     let began = Instant::now();
-    for node in cluster.nodes().all().into_iter().filter(|node| !cluster.operator.places.subject.is_job(*node)) {
+    let places = &cluster.operator.places;
+    let is_started = |node: &NodeId| !places.subject.is_job(*node) && !places.members.is_spare(*node);
+    for node in cluster.nodes().all().into_iter().filter(is_started) {
         loop {
             let (key, reason) = match cluster.operator.is_ready(node).await {
                 Err(reason) => ("ready", reason),
