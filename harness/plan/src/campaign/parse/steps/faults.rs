@@ -129,6 +129,9 @@ impl Parser<'_> {
             _ => {}
         }
 
+        if fault.kind() == "failing-disk" && target.is_none() {
+            self.end_slow_disks(key, &fault.processes())?;
+        }
         let emptied = if matches!(fault.kind(), "wipe" | "restore") { fault.empties().first().copied() } else { None };
         let node = emptied.or(fault.replaced_node()).map(NodeChoice::Node);
         let earlier = node.and_then(|node| self.single_out(key, target.as_ref().unwrap_or(&node)));

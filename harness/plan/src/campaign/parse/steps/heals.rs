@@ -127,6 +127,16 @@ impl Parser<'_> {
         Some(self.faults.len() - 1)
     }
 
+    /// Ends the `slow-disk` faults on disks that are about to fail. A disk has one mode at a time.
+    pub(super) fn end_slow_disks(&mut self, key: &Key, failing: &[NodeId]) -> Option<()> {
+        let is_replaced = |index: &usize| {
+            let nodes = self.nodes_of(*index);
+            self.fault(*index).kind() == "slow-disk" && !nodes.is_empty() && nodes.iter().all(|it| failing.contains(it))
+        };
+        let replaced = Vec::from_iter(self.active.iter().copied().filter(is_replaced));
+        if replaced.is_empty() { Some(()) } else { self.end_faults(key, &replaced, false) }
+    }
+
     /// Ends a fault whose node the latest fault has taken over.
     pub(super) fn supersede(&mut self, key: &Key, earlier: usize) -> Option<()> {
         self.superseded.push((earlier, self.faults.len() - 1));
