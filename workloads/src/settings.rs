@@ -39,6 +39,8 @@ pub enum Setting {
     Page,
     /// The percentage of deletes that delete a range of keys.
     RangeDeletes,
+    /// The percentage of operations that follow the faults.
+    Revisits,
     /// The maximum number of sessions of each client.
     Sessions,
     /// Whether the registers keep concurrent values. The plan derives it from its system, so no file has this setting.
@@ -60,6 +62,7 @@ impl Setting {
             Setting::Lease => "lease",
             Setting::Page => "page",
             Setting::RangeDeletes => "range_deletes",
+            Setting::Revisits => "revisits",
             Setting::Sessions => "sessions",
             Setting::Siblings => "siblings",
             Setting::TxnLength => "txn_length",

@@ -2,6 +2,9 @@
 
 use hearsay_faults::reading::Shape;
 
+/// The time to wait for convergence if the campaign does not choose one.
+pub(crate) const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
+
 /// The maximum number of nodes in a cluster.
 pub const NODES_MAX: u16 = 10_000;
 

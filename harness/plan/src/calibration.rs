@@ -10,11 +10,13 @@ use crate::make::{generate_operations, route_operations};
 use crate::{Plan, Speed, separates_nodes};
 
 /// The rates to choose from. The steps are wide, so that most runs of a seed get the same plan.
-const RATES_PER_S: [u32; 11] = [100, 70, 50, 35, 25, 20, 14, 10, 7, 5, 3];
+const RATES_PER_S: [u32; 13] = [250, 150, 100, 70, 50, 35, 25, 20, 14, 10, 7, 5, 3];
 /// The percentage of the measured rate that the workload may use. The rest is for polls and repairs.
 const USABLE_PERCENT: u64 = 70;
 /// The factor by which a slow subject may get more clients.
 const CLIENTS_FACTOR: u32 = 4;
+/// A workload with more clients gets no further ones.
+const FEW_CLIENTS_MAX: u32 = 16;
 /// The shortest `client_timeout`, in multiples of the latency.
 const TIMEOUT_LATENCIES: u64 = 5;
 /// The shortest partition, in multiples of the latency. A client must write, read and fail over in it.
@@ -42,7 +44,8 @@ impl Plan {
     /// Returns a number of clients to try if the planned clients cannot reach their rate. A lower rate
     /// would miss brief anomalies.
     pub fn more_clients(&self, speed: Speed) -> Option<u32> {
-        let may_change = !self.calibration.unwrap_or_default().keeps_clients;
+        let may_change =
+            !self.calibration.unwrap_or_default().keeps_clients && self.workload.clients() <= FEW_CLIENTS_MAX;
         (may_change && !self.is_sustained(speed)).then(|| CLIENTS_FACTOR * self.workload.clients())
     }
 

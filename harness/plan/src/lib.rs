@@ -35,9 +35,11 @@ pub mod promises;
 mod ring;
 mod role_targets;
 mod routing;
+mod run_plan;
 mod scenario;
 mod schedule;
 mod script;
+mod shapes;
 mod speed;
 pub mod subject;
 mod subject_faults;
@@ -69,12 +71,14 @@ pub use hearsay_faults::{
 pub use inputs::Inputs;
 pub use lasting::{LastingError, lost_nodes};
 pub use log_patterns::{FORBIDDEN_LOGS, InvalidLogPattern, LogMatcher, LogPatterns};
-pub use make::{add_standard_preload, make_plan};
+pub use make::make_plan;
 pub use manual_fault::{ManualFault, ManualFaultError};
 pub use measures::Measure;
 pub use preload::{PRELOAD, Preload};
 pub use ring::{Coordinators, members_at_end, topology_at, topology_at_end};
+pub use run_plan::{SwarmMode, plan_run};
 pub use schedule::separates_nodes;
+pub use shapes::{VariedSetting, plain_seed};
 pub use speed::{Calibration, Speed};
 pub use subject::Subject;
 pub use subject::standard::Omission;
@@ -82,7 +86,7 @@ pub use subject_faults::NODE_PORT;
 pub use swarm::make_swarm_plan;
 pub use trials::{PromiseTrial, scenario_trials};
 pub use triggers::Wait;
-pub use types::{InvalidOperation, NotSimulated, Plan, PlannedFault, PlannedOperation};
+pub use types::{Interruption, InvalidOperation, NotSimulated, Plan, PlannedFault, PlannedOperation};
 pub use zones::{Zone, Zones};
 
 /// The steps of scenarios.

@@ -2,6 +2,8 @@
 //!
 //! A *spare* is a node that is not a member initially and can join later.
 
+use std::collections::BTreeMap;
+
 use hearsay_core::NodeId;
 use hearsay_workloads::{Expectation, Setting, WorkloadSpec};
 
@@ -9,7 +11,7 @@ use super::PlannedOperation;
 use super::file::FORMAT;
 use super::ring::Coordinators;
 use super::routing::{route_through_outsiders, route_to_home_zones, route_to_replicas, set_large_cluster_defaults};
-use super::schedule::{Generated, generate_faults, generate_scripted, isolate_restored_nodes};
+use super::schedule::{Generated, add_interruptions, generate_faults, generate_scripted, isolate_restored_nodes};
 use crate::Plan;
 use crate::campaign::{Campaign, expects_convergence, keeps_preload};
 use crate::preload::{PRELOAD, Preload};
@@ -42,6 +44,7 @@ pub(crate) fn unchecked_plan(campaign: &Campaign, seed: u64) -> Plan {
         campaign: campaign.name.clone(),
         seed,
         drawn: Vec::new(),
+        varied: campaign.varied.clone(),
         subject: campaign.subject.clone(),
         cluster: campaign.cluster.clone(),
         zones: campaign.zones.clone(),
@@ -65,6 +68,7 @@ pub(crate) fn unchecked_plan(campaign: &Campaign, seed: u64) -> Plan {
         lasting_fault: None,
         lost_nodes: Vec::new(),
         triggers,
+        interruptions: BTreeMap::new(),
         waits: Vec::new(),
         record_events: false,
         calibration: None,
@@ -94,6 +98,7 @@ pub(crate) fn unchecked_plan(campaign: &Campaign, seed: u64) -> Plan {
     route_operations(&mut plan);
 
     isolate_restored_nodes(&mut plan, campaign);
+    add_interruptions(&mut plan, campaign);
     plan.add_lasting_fault(campaign);
     plan
 }
@@ -113,13 +118,19 @@ fn add_preload(plan: &mut Plan, campaign: &Campaign) {
 
 /// Makes the standard campaign of a subject write as many keys as it can in a short time, if its promises
 /// require every node to keep them. Does nothing for any other campaign.
-pub fn add_standard_preload(plan: &mut Plan, campaign: &Campaign, name_or_path: &str) {
+pub(crate) fn add_standard_preload(plan: &mut Plan, campaign: &Campaign, name_or_path: &str) {
     const KEYS_MAX: u32 = 100_000;
+    const BYTES_MAX: u32 = 16 << 20;
     const WITHIN_MS: u64 = 2_000;
 
     let load = plan.workload.load();
     let value_bytes = u32::try_from(load.value_bytes).unwrap_or(u32::MAX);
-    let preload = Preload { keys: KEYS_MAX, value_bytes, within_ms: Some(WITHIN_MS), ..Preload::default() };
+    let preload = Preload {
+        keys: KEYS_MAX.min(BYTES_MAX / value_bytes.max(1)),
+        value_bytes,
+        within_ms: Some(WITHIN_MS),
+        ..Preload::default()
+    };
     // A system that is tested with one key may ignore its name.
     let has_registers = matches!(plan.workload.name(), "register" | "cas") && load.keys > 1;
     if campaign.preload.is_none()

@@ -99,6 +99,11 @@ impl Members {
         self.present.contains(&node) || self.leaving.get(&node).is_some_and(|until_ms| at_ms < *until_ms)
     }
 
+    /// Returns the members, including nodes that are still joining.
+    pub(super) fn present(&self) -> impl Iterator<Item = NodeId> {
+        self.present.iter().copied()
+    }
+
     /// Returns the number of members, including nodes that are still joining.
     pub(super) fn count(&self) -> usize {
         self.present.len()

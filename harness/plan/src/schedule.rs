@@ -9,6 +9,7 @@
 //! - At most `at_once` faults are active together. They differ in kind and in their processes.
 //! - A wipe overlaps no other fault, and has its quiet time before and after it.
 //! - An upgrade or a `replace-and-return` overlaps no other fault.
+//! - With `interruptions`, a subject's command overlaps only the fault that is meant to hit it ([`interruptions`]).
 //! - A fault with a trigger overlaps only the crash that provokes its event.
 //! - A fault on connections meets neither a subject's commands nor a query for the leader.
 //! - No partition lies entirely inside a fault that stops all of its senders.
@@ -21,6 +22,7 @@
 //! faults unchanged, except that they move closer together.
 
 mod background;
+mod interruptions;
 mod repairs;
 mod scripted;
 mod triggered;
@@ -38,6 +40,7 @@ use super::ring::assign_members;
 use crate::campaign::{Campaign, FAULTS_MAX, FaultKind, FaultSchedule, Span, Variant, expects_convergence};
 use crate::targets::Cluster;
 use crate::{Fault, PacketChoice, PlannedFault};
+pub(crate) use interruptions::add_interruptions;
 pub(crate) use repairs::isolate_restored_nodes;
 pub use repairs::separates_nodes;
 pub(crate) use scripted::generate_scripted;
@@ -125,6 +128,8 @@ struct SampledFault {
     /// Whether membership changes overlap no other fault. A subject's commands may wait for a quorum,
     /// and no fault is healed while they run.
     isolates_changes: bool,
+    /// Whether custom faults overlap no other fault, which leaves room for their interruptions.
+    isolates_commands: bool,
     /// Whether the fault starts after all earlier faults have ended.
     is_last: bool,
     duration: Span,
@@ -160,6 +165,7 @@ impl FaultSampler<'_> {
             follows_zone: self.cluster.follows_zone(kind),
             at_leader: kind.target.as_ref().map_or(schedule.at_leader, |target| *target == Target::Leader),
             isolates_changes: self.cluster.subject.is_some(),
+            isolates_commands: schedule.has_interruptions,
             is_last: false,
             duration: kind.duration,
             quiet_ms: kind.quiet_ms,
@@ -328,6 +334,7 @@ impl Timeline {
                 || (sampled.fault.disrupts_connections() && runs_commands(&placed.fault))
                 || placed.triggered.is_some()
                 || sampled.triggered.is_some()
+                || (sampled.isolates_commands && (is_custom(&placed.fault) || is_custom(&sampled.fault)))
                 || (sampled.isolates_changes && (placed.fault.changes_ring() || sampled.fault.changes_ring()))
                 || (from_ms + sampled.length_ms <= placed.until_ms && silences(&placed.fault, &sampled.fault))
         });
@@ -341,6 +348,10 @@ impl Timeline {
 /// Returns whether a fault may run commands of the subject, which connect to the nodes.
 fn runs_commands(fault: &Fault) -> bool {
     matches!(fault, Fault::Custom { .. } | Fault::Leave { .. })
+}
+
+fn is_custom(fault: &Fault) -> bool {
+    matches!(fault, Fault::Custom { .. })
 }
 
 /// Returns whether `outage` stops every node whose packets `network` would affect.

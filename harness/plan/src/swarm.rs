@@ -1,6 +1,9 @@
 //! Swarm testing (Groce et al., *Swarm testing*, 2012). Each seed uses a random subset of a
 //! campaign, because one fault or option can hide a bug that appears without it.
 //!
+//! The standard campaign of a subject always varies: each seed has a [shape](crate::shapes), from which the campaign is generated.
+//! With `--swarm`, any campaign varies as follows.
+//!
 //! The set of faults and the operation weights vary unless the campaign fixes them. The settings in
 //! the campaign's `swarm` section vary within their bounds. The phases and expectations are kept,
 //! except for outcomes that need the complete campaign: expected violations and the lower bounds of

@@ -50,6 +50,7 @@ impl Plan {
     pub fn remove_unused_triggers(&mut self) {
         let exists = |id: &String| self.faults.iter().any(|planned| planned.id == *id);
         self.triggers.retain(|id, _| exists(id));
+        self.interruptions.retain(|id, interruption| exists(id) && exists(&interruption.of));
         self.waits.retain(|wait| exists(&wait.fault));
     }
 

@@ -36,6 +36,9 @@ pub struct Plan {
     /// A description of the settings that swarm testing sampled. It is empty for other plans.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub drawn: Vec<String>,
+    /// The settings of a standard campaign that vary with the seed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub varied: Vec<crate::VariedSetting>,
     /// The system under test, or `None` for Hearsay's own node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subject: Option<crate::Subject>,
@@ -104,6 +107,9 @@ pub struct Plan {
     /// The triggers of the faults that wait for an event, by the fault's ID.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub triggers: BTreeMap<String, Trigger>,
+    /// The faults that hit a change of the members or a maintenance command, by ID.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub interruptions: BTreeMap<String, Interruption>,
     /// The points at which the fault schedule waits until the cluster makes progress.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits: Vec<crate::Wait>,
@@ -121,6 +127,17 @@ pub struct Plan {
     pub steps: Vec<crate::script::Step>,
     /// The operations, sorted by client and then by time.
     pub operations: Vec<PlannedOperation>,
+}
+
+/// The relation of a fault to the change or the command that it interrupts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Interruption {
+    /// The ID of the interrupted fault.
+    pub of: String,
+    /// The part of the subject's command that runs before the interruption. Without it, the planned time applies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after_percent: Option<u8>,
 }
 
 /// A fault with its start time and duration.

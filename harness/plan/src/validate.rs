@@ -229,7 +229,7 @@ impl Plan {
         for fault in self.faults.iter().filter(|it| !self.is_scenario() && self.lasting_fault.as_ref() != Some(&it.id))
         {
             active.retain(|other| other.until_ms() > fault.at_ms);
-            for other in &active {
+            for other in active.iter().filter(|other| !self.is_interruption(other, fault)) {
                 if let Some(problem) = describe_conflict(other, fault) {
                     problems.add(problem);
                 }

@@ -124,7 +124,7 @@ struct Probe {
 /// it, or if one fault has no effect without it.
 pub fn examine_requirements(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
     let faults = || plan.faults.iter().map(|planned| &planned.fault);
-    let needs_disks = faults().any(Fault::needs_disks)
+    let needs_disks = faults().any(|fault| fault.needs_disks() && !plan.optional_faults.contains(fault.kind()))
         || plan.triggers.values().any(|trigger| trigger.event.file_operation().is_some());
     let has_only_link_faults =
         !plan.faults.is_empty() && faults().all(|fault| crate::links::EMULATED_KINDS.contains(&fault.kind()));

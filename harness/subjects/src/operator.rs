@@ -43,6 +43,9 @@ const LEADER_QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 const LEADER_OUTPUT_MAX: usize = 4_096;
 /// The timeout of each command that removes a node from its cluster.
 const LEAVE_WITHIN: Duration = Duration::from_secs(60);
+/// The time for which such a command is repeated. It outlasts an interruption and the election after it.
+const LEAVE_RETRIES_FOR: Duration = Duration::from_secs(10);
+const LEAVE_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Checks readiness, finds the leader and removes members for a third-party system.
 pub(crate) struct SubjectOperator {
@@ -86,8 +89,7 @@ impl Operator for SubjectOperator {
         let all = async move {
             let mut removal = Ok(());
             for arguments in commands {
-                let log = hearsay_sandbox::logs::writer(&self.log).map_or_else(|_| Stdio::null(), Into::into);
-                removal = self.run(node, arguments, LEAVE_WITHIN, log).await;
+                removal = self.run_leave_command(node, arguments).await;
                 if removal.is_err() {
                     break;
                 }
@@ -132,6 +134,19 @@ impl Operator for SubjectOperator {
 }
 
 impl SubjectOperator {
+    /// Runs a command of `leave`, and repeats it if it fails soon. A cluster may refuse while it elects a leader.
+    async fn run_leave_command(&self, node: NodeId, arguments: &[String]) -> Result<(), ActionError> {
+        let began = tokio::time::Instant::now();
+        loop {
+            let log = hearsay_sandbox::logs::writer(&self.log).map_or_else(|_| Stdio::null(), Into::into);
+            let result = self.run(node, arguments, LEAVE_WITHIN, log).await;
+            if result.is_ok() || began.elapsed() >= LEAVE_RETRIES_FOR {
+                return result;
+            }
+            tokio::time::sleep(LEAVE_RETRY_INTERVAL).await;
+        }
+    }
+
     /// Runs the checks in `health_check` and `ready`. The error describes the first one that failed.
     pub(crate) async fn is_ready(&self, node: NodeId) -> Result<(), ActionError> {
         self.is_healthy(node).await.map_err(ActionError)?;

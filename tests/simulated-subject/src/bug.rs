@@ -73,6 +73,16 @@ pub enum Bug {
     DeafAfterPause,
     /// After a pause, a node takes no data from its peers until a partition makes it reconnect.
     DeafUntilReconnect,
+    /// A restart keeps only the last `snapshot_every` writes.
+    SnapshotIsPartial,
+    /// Anti-entropy does not send tombstones, which shows only if `hints` is off.
+    OnlyHintsCarryDeletes,
+    /// A power cut loses the values of more than 500 bytes.
+    LargeValuesNotSynced,
+    /// A node that is killed twice within three seconds never starts again.
+    SecondCrashIsFatal,
+    /// A node that is killed during the command `flush` never starts again.
+    FlushIsNotAtomic,
 }
 
 impl Bug {
@@ -81,22 +91,29 @@ impl Bug {
         let has_registers = design.data_type == DataType::Register;
         let has_leader = design.coordination == Coordination::Leader;
         let is_wiped = design.survives == Some(DataLoss::Wipe);
+        let has_disks = design.storage == Storage::Disk;
         let has_views = design.data_type == DataType::Membership;
         match self {
             Bug::StaysSplit | Bug::ViewFlaps => has_views,
             Bug::DropsSiblings | Bug::KeepsSiblings | Bug::DeletesSiblings => design.data_type == DataType::Siblings,
             Bug::ShortScans => design.data_type == DataType::Rows,
             Bug::RepairSkipsTombstones => design.needs_operator,
+            Bug::FlushIsNotAtomic => design.needs_operator && has_disks,
             _ if has_views => self == Bug::HangsAtRestart,
             _ if design.needs_operator || matches!(design.data_type, DataType::Siblings | DataType::Rows) => {
                 matches!(self, Bug::HangsAtRestart | Bug::StaysReadOnly | Bug::ShedsWrites)
             }
             Bug::NoAntiEntropy | Bug::RepairsOnlyAtStartup | Bug::ReadRepairOnly => design.promises_convergence(),
-            Bug::SyncSkipsTombstones | Bug::TombstonesPurged | Bug::HintFlaps => design.has_local_reads,
+            Bug::SyncSkipsTombstones | Bug::TombstonesPurged | Bug::HintFlaps | Bug::OnlyHintsCarryDeletes => {
+                design.has_local_reads
+            }
             Bug::CursorSurvivesWipe => design.promises_convergence() && is_wiped,
             Bug::RefillSkipsOneKey => design.has_local_reads && is_wiped,
             Bug::ServesWhileJoining => has_registers && !has_leader && is_wiped,
-            Bug::NoFsync => design.storage == Storage::Disk && (has_leader || design.promises_convergence()),
+            Bug::SnapshotIsPartial | Bug::LargeValuesNotSynced => has_disks && has_leader && has_registers,
+            // A restart waits until the replicas agree, which can take longer than the bug allows.
+            Bug::SecondCrashIsFatal => has_disks && has_leader && has_registers && !design.has_local_reads,
+            Bug::NoFsync => has_disks && (has_leader || design.promises_convergence()),
             Bug::TokenPerNode | Bug::TokenLostOnReconnect => has_registers && !has_leader,
             Bug::ReadsWithoutLeader | Bug::AcknowledgesWithoutMajority => has_registers && has_leader,
             Bug::HangsAtRestart | Bug::StaysReadOnly | Bug::ShardStaysUnreadable | Bug::ShedsWrites => true,

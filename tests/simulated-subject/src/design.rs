@@ -5,6 +5,12 @@ use std::time::Duration;
 
 use rand::{Rng, RngExt};
 
+/// The settings of the store. It has no connections, and its disks cannot fail.
+const SWARM: &str = "parameters: {snapshot_every: 100000, hints: true}
+swarm:
+  parameters: {snapshot_every: [50], hints: [false]}
+  value_bytes: 1024
+  without: [lost-replies, connection-reset, failing-disk]";
 /// The commands of a store that needs an operator.
 const MAINTENANCE: &str =
     "faults: {repair: {inject: [unused], purpose: repair}, flush: {inject: [unused], purpose: maintenance}}";
@@ -193,10 +199,11 @@ impl Design {
         let mut lines = vec![
             "subject: simulated".to_owned(),
             format!("nodes: {}", self.nodes),
-            "start: [unused]".to_owned(),
+            "start: [unused, '{snapshot_every}', '{hints}']".to_owned(),
             "client: {program: [unused]}".to_owned(),
             format!("promises: {{{}}}", self.promises()),
             format!("write_order: {}", if self.data_type == DataType::Siblings { "siblings" } else { "real-time" }),
+            SWARM.to_owned(),
         ];
         // The standard campaign leaves enough time for quicker repairs.
         if repair_interval >= Duration::from_secs(1) && !self.needs_operator {

@@ -128,7 +128,9 @@ impl Primitives for Machine {
         if step != Step::Inject {
             return None;
         }
+        self.store.lock().node_mut(node).is_flushing = name == "flush";
         tokio::time::sleep(COMMAND_TIME).await;
+        self.store.lock().node_mut(node).is_flushing = false;
         let result = self.store.lock().maintain(node, name);
         Some(
             result
@@ -253,14 +255,16 @@ impl Primitives for Machine {
     }
 
     async fn set_disks(&self, nodes: &[NodeId], mode: DiskMode) -> HarnessResult<Option<Syncs>> {
-        if mode != DiskMode::Holding {
-            return unsupported("slow, full or failing disks");
+        if matches!(mode, DiskMode::Full | DiskMode::Refusing) {
+            return unsupported("full or failing disks");
         }
         let mut store = self.store.lock();
-        for node in nodes {
-            store.node_mut(*node).holds_syncs = true;
-        }
-        Ok(Some(Syncs::default()))
+        let syncs = nodes.iter().map(|node| store.set_disk_mode(*node, mode));
+        Ok(Some(syncs.fold(Syncs::default(), Syncs::and)))
+    }
+
+    fn has_waiting_syncs(&self, nodes: &[NodeId]) -> bool {
+        self.has_unsynced(nodes)
     }
 
     fn has_unsynced(&self, nodes: &[NodeId]) -> bool {

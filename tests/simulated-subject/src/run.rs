@@ -11,9 +11,8 @@ use hearsay_engine::report::ProblemKind;
 use hearsay_engine::store::{RunDirectory, StoreError};
 use hearsay_engine::{Request, RunOutcome, RunRecord, RunReport, judge};
 use hearsay_faults::Primitives;
-use hearsay_plan::campaign::load_with;
 use hearsay_plan::campaign::overrides::{Override, OverrideError};
-use hearsay_plan::{Calibration, Plan, PlanError, add_standard_preload, make_plan};
+use hearsay_plan::{Plan, PlanError, SwarmMode, plan_run};
 use hearsay_sandbox::LiveEnvironment;
 use hearsay_sandbox::overload::Monitor;
 use hearsay_sandbox::progress::Progress;
@@ -89,13 +88,7 @@ pub struct Run {
 pub fn load_plan(path: &Path, settings: &[&str], seed: u64) -> Result<Plan, RunError> {
     let parse = |setting: &&str| setting.parse().map_err(|_| RunError::Setting((*setting).to_owned()));
     let overrides: Vec<Override> = settings.iter().map(parse).collect::<Result<_, _>>()?;
-    let name = path.to_string_lossy();
-    let campaign = load_with(&name, &overrides, false)?;
-
-    let mut plan = make_plan(&campaign, seed);
-    add_standard_preload(&mut plan, &campaign, &name);
-    plan.calibration = Calibration::of(&name, &overrides);
-    Ok(plan)
+    Ok(plan_run(&path.to_string_lossy(), &overrides, SwarmMode::Shapes, seed)?.1)
 }
 
 impl Case {
@@ -181,7 +174,8 @@ impl Case {
     /// Starts the nodes, and the tasks that end with the runtime.
     fn start_machine(&self, plan: &Plan) -> Result<Machine, RunError> {
         self.design.validate()?;
-        let store = SharedStore::start(self);
+        let store =
+            SharedStore::start(self, &plan.subject.as_ref().ok_or(RunError::Nodes(self.design.nodes))?.parameters);
         let case = *self;
         let shared = store.clone();
         let open = Box::new(move || -> Box<dyn Session> { Box::new(Driver::new(&case, shared.clone())) });

@@ -11,6 +11,7 @@ mod onsets;
 mod optional_operations;
 mod recovery;
 mod repairs;
+mod shapes;
 mod standard;
 mod steps;
 mod store;

@@ -13,7 +13,7 @@ use crate::cases::milliseconds;
 /// The number of standard campaigns with an effect of a bug within which it must be caught.
 const ATTEMPTS: usize = 3;
 /// The number of seeds within which a bug must have an effect.
-const SEEDS_MAX: u64 = 8;
+const SEEDS_MAX: u64 = 10;
 
 fn threads() -> u64 {
     std::thread::available_parallelism().map_or(1, |count| count.get() as u64)

@@ -26,6 +26,7 @@
 //! A failed run also becomes a scenario, whose steps have their own passes (`scenario`).
 
 pub(crate) mod anomaly;
+mod defaults;
 mod fault_parts;
 mod jump;
 mod outcome;

@@ -46,6 +46,7 @@ impl Search<'_> {
                 let kept = self.kept();
                 self.variations = variations;
                 self.drop_faults();
+                self.restore_defaults();
                 self.drop_triggers();
                 self.reduce_preload();
                 self.drop_nodes();

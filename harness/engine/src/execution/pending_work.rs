@@ -59,8 +59,8 @@ pub(super) async fn watch_hints(context @ Context { plan, environment, .. }: Con
 
 /// Polls the nodes once, unless a hint is already known. A heal can end the life of a hint between two regular polls.
 pub(super) async fn look_for_hints(context @ Context { plan, environment, .. }: Context<'_>) {
-    let is_wanted = plan.abilities().reports_pending_work && plan.expect.contains_key(HINTS_DRAINED);
-    if is_wanted && environment.facts().pending_work.values().all(|reports| reports.hints_max == 0) {
+    let has_no_hints = environment.facts().pending_work.values().all(|reports| reports.hints_max == 0);
+    if plan.abilities().reports_pending_work && has_no_hints {
         // A paused node must not delay the heal for long.
         select(pin!(poll(context)), pin!(environment.primitives().sleep(INTERVAL))).await;
     }

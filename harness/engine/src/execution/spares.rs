@@ -20,6 +20,7 @@ pub(super) async fn admit_spares(Context { plan, environment, probe }: Context<'
             for node in unready.into_iter().filter(|node| environment.runs(*node)) {
                 if environment.primitives().reach(node).await.is_ok() {
                     pace.state().unready.remove(&node);
+                    pace.state().revisits.note_return(node, environment.now());
                 }
             }
             environment.primitives().sleep(INTERVAL).await;

@@ -1,6 +1,6 @@
 //! Derives the account of what a run tested from its verdicts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::record::Record;
 use hearsay_checkers::{Case, EventType, Function, Judgement, OrderOfWrites, Properties, Verdict, opportunities};
@@ -9,6 +9,7 @@ use hearsay_workloads::{DataType, Expectation, Setting};
 
 use super::models::repairs::MERGED_WITNESSES;
 use super::models::{OPPORTUNITIES_PREFIX, lacks_opportunity, properties};
+use crate::record::facts::Facts;
 use crate::report::{Coverage, Gap, JudgedVerdict, ModelCoverage};
 
 /// The other evidence that counts opportunities, and the name of each count.
@@ -30,6 +31,8 @@ const NO_REPAIR: &str = "No key needed a repair that a later write, read or rest
     nodes, and set `cold_keys` or `key_life` in the workload.";
 const MERGED_READS: &str = "The reads may have merged several replicas, which hides a stale replica. Run with \
     `read_level: one`. A subject with `levels` must give that name to a level that asks one replica.";
+const HINTED_REPAIRS: &str = "The nodes held hints, which can explain every `repair` and `missed-delete`. To test \
+    anti-entropy alone, turn the hints off with a parameter, and list that value under `swarm.parameters`.";
 const NO_STALE_READ: &str = "No read near a fault could have been stale. Raise `rate`, or lower `keys`.";
 const NO_MISSED_DELETE: &str = "No replica is known to have missed a delete. Raise `cold_keys` or `mix.delete`.";
 const NO_UNSEEN_SIBLING: &str = "No such change had to leave a value that its client had not read. Raise `cold_keys` \
@@ -42,7 +45,7 @@ const NO_REFUSAL: &str = "No refusal was checked, because no `cas` failed with `
 
 impl Coverage {
     /// Derives the account from the verdicts of a run.
-    pub(super) fn of(plan: &Plan, case: &Case, verdicts: &[JudgedVerdict]) -> Coverage {
+    pub(super) fn of(plan: &Plan, case: &Case, facts: &Facts, verdicts: &[JudgedVerdict]) -> Coverage {
         if !plan.pass_criteria().coverage {
             return Coverage::default();
         }
@@ -54,8 +57,36 @@ impl Coverage {
         let has_operations =
             !case.history.operations.is_empty() || case.recording.iter().any(|it| !it.records.is_empty());
         untested.extend((may_omit && has_operations && !has_deletes(case)).then(|| gap("deletes", NO_DELETES)));
-        Coverage { models: passes.map(|verdict| ModelCoverage::of(plan, case, verdict)).collect(), untested }
+
+        let mut models = Vec::from_iter(passes.map(|verdict| ModelCoverage::of(plan, case, verdict)));
+        if facts.pending_work.values().any(|node| node.hints_max > 0) {
+            for model in models.iter_mut().filter(|model| model.opportunities.get("repair") > Some(&0)) {
+                model.untested.push(gap("anti-entropy", HINTED_REPAIRS));
+            }
+        }
+        Coverage {
+            models,
+            untested,
+            varied: plan.varied.clone(),
+            overlaps: if plan.varied.is_empty() { BTreeSet::new() } else { overlaps(plan, case) },
+        }
     }
+}
+
+/// Returns the kinds of faults that were active together.
+fn overlaps(plan: &Plan, case: &Case) -> BTreeSet<String> {
+    let kind = |id: &str| {
+        let fault = &plan.faults.iter().find(|planned| planned.id == id)?.fault;
+        Some(fault.custom_name().unwrap_or(fault.kind()))
+    };
+    let mut pairs = BTreeSet::new();
+    for (position, one) in case.faults.iter().enumerate() {
+        for other in case.faults[..position].iter().filter(|other| other.from < one.to && one.from < other.to) {
+            let Some((one, other)) = kind(&one.id).zip(kind(&other.id)) else { continue };
+            pairs.insert(format!("{}+{}", one.min(other), one.max(other)));
+        }
+    }
+    pairs
 }
 
 fn has_deletes(case: &Case) -> bool {

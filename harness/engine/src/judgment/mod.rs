@@ -79,7 +79,7 @@ pub fn judge(plan: Option<&Plan>, mut record: RunRecord<'_>, request: Request<'_
 
 fn describe(run: &Run<'_>, Findings { verdicts, problems, notes, rules, is_delayed, .. }: Findings) -> RunReport {
     let outcome = outcome_of(&verdicts, &problems).max(run.record.unavailable.outcome());
-    let coverage = |plan| Coverage::of(plan, run.case, &verdicts);
+    let coverage = |plan| Coverage::of(plan, run.case, &run.facts, &verdicts);
     let executed = &run.record.outcome;
     RunReport {
         outcome,

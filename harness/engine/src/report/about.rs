@@ -60,5 +60,16 @@ pub fn about(plan: &Plan) -> String {
             format!("{clients}, {keys}, {levels}; {}, {faults}{planted}{drawn}", operations("operation"))
         }
     };
-    format!("{system}; {workload}")
+    format!("{system}; {workload}{}", describe_shape(plan))
+}
+
+/// Names the settings that the seed has changed, if the campaign varies.
+fn describe_shape(plan: &Plan) -> String {
+    let changed = plan.varied.iter().filter(|setting| !setting.is_default());
+    let changed = Vec::from_iter(changed.map(|it| format!("{}={}", it.name, it.value.escape_debug())));
+    match changed.as_slice() {
+        _ if plan.varied.is_empty() => String::new(),
+        [] => "; shape: plain".to_owned(),
+        _ => format!("; shape: {}", changed.join(" ")),
+    }
 }

@@ -1,8 +1,9 @@
 //! The account of what a run tested: the opportunities that each expected model had to fail, and the
 //! parts that the run did not test.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_plan::VariedSetting;
 use serde::{Deserialize, Serialize};
 
 /// The account of one run.
@@ -12,6 +13,12 @@ pub struct Coverage {
     pub models: Vec<ModelCoverage>,
     /// The gaps that concern the entire run.
     pub untested: Vec<Gap>,
+    /// The settings of a standard campaign that vary with the seed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub varied: Vec<VariedSetting>,
+    /// If there are such settings, the pairs of faults that were active together, such as `crash+partition`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub overlaps: BTreeSet<String>,
 }
 
 /// The account of one model.
@@ -37,7 +44,7 @@ pub struct Gap {
 impl Coverage {
     /// Returns whether there is nothing to report.
     pub fn is_empty(&self) -> bool {
-        self.models.is_empty() && self.untested.is_empty()
+        self.models.is_empty() && self.untested.is_empty() && self.varied.is_empty()
     }
 
     /// Returns each gap with a title that includes its model, such as `repair (convergence)`.

@@ -2,11 +2,13 @@
 //!
 //! A *subject* is a third-party system under test.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use super::parse::parse_in;
 use super::types::Campaign;
 use crate::inputs;
+use crate::subject::standard::{CampaignShape, StandardCampaign};
 use crate::subject::{self, SubjectError, is_subject, standard_campaign, standard_workloads, without_secret_lines};
 use hearsay_faults::reading::{Mistakes, Node, Value, join};
 
@@ -69,10 +71,7 @@ fn help_for_unknown(name: &str, known: &str) -> String {
 ///
 /// Returns an error if the campaign does not exist, cannot be read or is invalid.
 pub fn load(name_or_path: &str) -> Result<Campaign, CampaignError> {
-    let source = find(name_or_path, None)?;
-    let campaign = parse_in(&source.file, &source.text, &source.directory)?;
-    let files = Node::parse(&source.text).map(|root| source.files(&root)).unwrap_or_default();
-    Ok(campaign.with_secrets_concealed(&files))
+    find(name_or_path, &CampaignShape::default())?.parse()
 }
 
 /// The text of a campaign.
@@ -82,11 +81,33 @@ pub(crate) struct Source {
     pub(crate) text: String,
     /// The directory to which the path of a subject file is relative.
     pub(super) directory: PathBuf,
+    /// The kinds of faults that are optional whatever the text says.
+    optional_faults: BTreeSet<String>,
+    /// Whether the text was generated, so that its values are no choices of the user.
+    is_standard: bool,
 }
 
 impl Source {
+    fn new(file: String, text: String, directory: PathBuf) -> Source {
+        Source { file, text, directory, optional_faults: BTreeSet::new(), is_standard: false }
+    }
+
+    pub(super) fn parse(&self) -> Result<Campaign, CampaignError> {
+        let campaign = parse_in(&self.file, &self.text, &self.directory)?;
+        Ok(self.complete(campaign, &Node::parse(&self.text).expect("the text has been parsed"), false))
+    }
+
+    /// Completes the campaign that was parsed from the tree `root`. An override may have set its deadline.
+    pub(super) fn complete(&self, mut campaign: Campaign, root: &Node, overrides_deadline: bool) -> Campaign {
+        campaign.phases.limits_differences &= overrides_deadline || !self.is_standard;
+        if let Some(faults) = &mut campaign.faults {
+            faults.optional.extend(self.optional_faults.iter().cloned());
+        }
+        campaign.with_secrets_concealed(&self.files(root))
+    }
+
     /// Returns the paths that the campaign with the tree `root` and its subject have, if they are files.
-    pub(super) fn files(&self, root: &Node) -> Vec<PathBuf> {
+    fn files(&self, root: &Node) -> Vec<PathBuf> {
         let mut files = vec![PathBuf::from(&self.file)];
         if let Value::Map(entries) = &root.value
             && let Some((_, subject)) = entries.iter().find(|(key, _)| key.name == "subject")
@@ -98,17 +119,16 @@ impl Source {
     }
 }
 
-/// Returns the text of the campaign that [`load`] parses. `nodes` replaces the subject's number of
-/// nodes, on which the faults of a standard campaign depend.
-pub(crate) fn find(name_or_path: &str, nodes: Option<u16>) -> Result<Source, CampaignError> {
+/// Returns the text of a campaign. Only a standard campaign has a `shape`.
+pub(crate) fn find(name_or_path: &str, shape: &CampaignShape) -> Result<Source, CampaignError> {
     if let Some((subject, directory, workload)) = without_suffix(name_or_path) {
-        return generate_standard_campaign(subject, directory, nodes, Some(workload));
+        return generate_standard_campaign(subject, directory, shape, Some(workload));
     }
     if let Some(text) = hearsay_workloads::campaign(name_or_path) {
-        return Ok(Source { file: format!("{name_or_path}.yaml"), text: text.to_owned(), directory: PathBuf::new() });
+        return Ok(Source::new(format!("{name_or_path}.yaml"), text.to_owned(), PathBuf::new()));
     }
     if hearsay_workloads::subject(name_or_path).is_some() {
-        return generate_standard_campaign(name_or_path, PathBuf::new(), nodes, None);
+        return generate_standard_campaign(name_or_path, PathBuf::new(), shape, None);
     }
     let path = Path::new(name_or_path);
     let looks_like_a_path = name_or_path.contains('/') || path.extension().is_some() || inputs::exists(path);
@@ -120,9 +140,9 @@ pub(crate) fn find(name_or_path: &str, nodes: Option<u16>) -> Result<Source, Cam
         .map_err(|source| CampaignError::Unreadable { path: path.to_owned(), source })?;
     let directory = path.parent().map(Path::to_owned).unwrap_or_default();
     if is_subject(&text) {
-        return generate_standard_campaign(name_or_path, directory, nodes, None);
+        return generate_standard_campaign(name_or_path, directory, shape, None);
     }
-    Ok(Source { file: name_or_path.to_owned(), text, directory })
+    Ok(Source::new(name_or_path.to_owned(), text, directory))
 }
 
 /// Returns whether an argument selects a standard campaign.
@@ -166,17 +186,19 @@ fn subject_directory(name_or_path: &str) -> Option<PathBuf> {
 fn generate_standard_campaign(
     name_or_path: &str,
     directory: PathBuf,
-    nodes: Option<u16>,
+    shape: &CampaignShape,
     workload: Option<&str>,
 ) -> Result<Source, CampaignError> {
     let file = file_name(name_or_path);
-    let mut subject = subject::load(&file, &directory)?;
-    subject.nodes = nodes.unwrap_or(subject.nodes);
+    let subject = subject::load(&file, &directory)?;
     let promised = standard_workloads(&subject);
     if let Some(workload) = workload.filter(|workload| !promised.contains(workload)) {
         return Err(CampaignError::Unknown { name: format!("{name_or_path}:{workload}"), known: join(promised) });
     }
     // Line numbers in errors refer to the generated campaign, not to the subject file.
     let name = format!("the standard campaign of {name_or_path}");
-    Ok(Source { file: name, text: standard_campaign(&subject, &file, workload), directory })
+    let mut shape = shape.clone();
+    shape.ruled_out.extend(subject.swarm.without.iter().cloned());
+    let StandardCampaign { text, optional_faults } = standard_campaign(&subject, &file, workload, &shape);
+    Ok(Source { file: name, text, directory, optional_faults, is_standard: true })
 }

@@ -34,6 +34,6 @@ pub use hearsay_faults::reading::{KeyDoc, Mistake, Mistakes, Place, Span};
 pub use hearsay_faults::{FAULT_KINDS, FaultKind, SIZES_ALLOWED, Size, Variant};
 pub use keys::cluster::when_omitted;
 pub use load::{each_promised_workload, load};
-pub use overrides::editor::load_with;
+pub use overrides::load_with;
 pub use parse::parse;
 pub use types::{Campaign, FaultSchedule, Swarm};

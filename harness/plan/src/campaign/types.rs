@@ -42,6 +42,8 @@ pub struct Campaign {
     pub script: Option<Script>,
     /// The settings that swarm testing varies from seed to seed.
     pub swarm: Swarm,
+    /// The settings of a standard campaign that the seed has chosen.
+    pub varied: Vec<crate::VariedSetting>,
     /// The expected verdict of each checker, including the defaults.
     pub expect: BTreeMap<String, Expectation>,
     /// The models whose expectations do not follow from the cluster's guarantees.
@@ -128,9 +130,6 @@ pub struct Phases {
 }
 
 impl Phases {
-    /// The time to wait for convergence if the campaign does not choose one.
-    pub const CONVERGE_WITHIN_DEFAULT_MS: u64 = 30_000;
-
     /// Returns how long the workload runs in total.
     pub fn load_ms(&self) -> u64 {
         self.warmup_ms + self.faults_ms + self.healed_ms
@@ -207,6 +206,8 @@ pub struct FaultSchedule {
     pub spares: u16,
     /// Whether single-node faults target the leader.
     pub at_leader: bool,
+    /// Whether a further fault hits each change of the members and each repeated maintenance command.
+    pub has_interruptions: bool,
     /// The kinds of faults to sample from.
     pub kinds: Vec<FaultKind>,
     /// The kinds from which the fault that is never healed is sampled.

@@ -24,6 +24,7 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("parameters", Shape::Dictionary("name", &Shape::Scalar), default "{}",
         "Parameters with their default values. `{NAME}` stands for the value in commands, files, environment variables \
          and readiness checks. A campaign or `--set` can change it."),
+    super::swarm::SWARM,
     SECRETS,
     NOT_SECRET,
     SECRET_SOURCES,
@@ -63,7 +64,8 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
          The disk is synced after them."),
     key!("leave", COMMANDS, default "[]",
         "Commands that remove a node from the cluster when it retires, after it was killed to be replaced, or \
-         before it rejoins with an empty disk. They run on the clients' network, and each must finish within a minute."),
+         before it rejoins with an empty disk. They run on the clients' network, and each must finish within a minute. \
+         A command that fails is repeated for 10 s."),
     key!("rejoin", Shape::Map(REJOIN_KEYS), unset "`prepare` and `start` are used",
         "How to start a node whose disk was emptied, or a spare node that joins."),
     key!("files", Shape::Dictionary("file name", &Shape::Scalar), default "{}",

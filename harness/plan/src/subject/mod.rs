@@ -9,6 +9,7 @@
 mod behavior;
 mod client;
 mod custom_fault;
+mod fault_pattern;
 mod host_names;
 mod image;
 mod keys;
@@ -32,6 +33,8 @@ mod secret_tests;
 mod secrets;
 mod setup;
 pub(crate) mod standard;
+mod survived;
+mod swarm;
 #[cfg(test)]
 mod tests;
 mod texts;
@@ -63,6 +66,7 @@ pub use secrets::{EnvFile, Secret, SecretSource, TemplatePart, VariableError, Va
 pub(crate) use secrets::{conceal_parameter, is_secret_parameter, scalar_text, without_secret_lines};
 pub use setup::SetupTimeout;
 pub(crate) use standard::{is_subject, standard_campaign, standard_workloads};
+pub use swarm::SubjectSwarm;
 pub use upgrade::Upgrade;
 
 /// A program followed by its arguments.
@@ -81,6 +85,9 @@ pub struct Subject {
     /// The value of each parameter. `{name}` stands for the value in commands, files and settings.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parameters: BTreeMap<String, String>,
+    /// The values that the standard campaign tries.
+    #[serde(default, skip_serializing_if = "SubjectSwarm::is_empty")]
+    pub swarm: SubjectSwarm,
     /// The parameters and variables that are secret although their names are not conventional.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub secrets: Vec<String>,

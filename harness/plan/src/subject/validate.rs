@@ -53,6 +53,7 @@ impl Subject {
         problems.extend(self.level_problems());
         problems.extend(self.placeholder_problems());
         problems.extend(self.secret_problems());
+        problems.extend(self.swarm_problems());
 
         let mut filled = self.with_parameters_filled_in();
         // An empty `entrypoint` or `command` removes that of the image.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use hearsay_engine::{Coverage, describe_opportunities};
 use serde::{Deserialize, Serialize};
 
+use super::shapes::ShapeTally;
 use crate::counted;
 use crate::text::OPPORTUNITIES_HEADING;
 
@@ -15,6 +16,8 @@ pub struct CoverageTally {
     opportunities: BTreeMap<String, BTreeMap<String, u64>>,
     /// The parts that some runs did not test, by title.
     untested: BTreeMap<String, Untested>,
+    #[serde(default, skip_serializing_if = "ShapeTally::is_empty")]
+    shapes: ShapeTally,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +32,7 @@ impl CoverageTally {
         for covered in coverage.models.iter().filter(|covered| !covered.opportunities.is_empty()) {
             self.add_opportunities(&covered.model, &covered.opportunities);
         }
+        self.shapes.record(coverage);
         for (title, gap) in coverage.gaps() {
             self.add_untested(title, 1, &gap.explanation);
         }
@@ -38,6 +42,7 @@ impl CoverageTally {
         for (model, counts) in &other.opportunities {
             self.add_opportunities(model, counts);
         }
+        self.shapes.add(&other.shapes);
         for (title, part) in &other.untested {
             self.add_untested(title.clone(), part.runs, &part.explanation);
         }
@@ -61,7 +66,7 @@ impl CoverageTally {
 
     /// Returns whether there is nothing to report.
     pub fn is_empty(&self) -> bool {
-        self.opportunities.is_empty() && self.untested.is_empty()
+        self.opportunities.is_empty() && self.untested.is_empty() && self.shapes.is_empty()
     }
 
     /// Returns each model with a description of its opportunities.
@@ -84,7 +89,18 @@ impl CoverageTally {
 
     /// Renders the account of the `runs` of one campaign for a terminal.
     pub fn text(&self, campaign: &str, runs: u64, verbose: bool) -> String {
-        if verbose { self.text_with(&self.gaps(campaign, runs)) } else { self.brief_text(runs) }
+        let tested = if verbose { self.text_with(&self.gaps(campaign, runs)) } else { self.brief_text(runs) };
+        self.shapes_text(campaign) + &tested
+    }
+
+    /// Returns the heading and the lines of the account of the shapes, if the campaign varies.
+    pub(super) fn shapes(&self, campaign: &str) -> Option<(String, Vec<String>)> {
+        (!self.shapes.is_empty()).then(|| (format!("Shapes of {campaign}, with their runs"), self.shapes.lines()))
+    }
+
+    pub(super) fn shapes_text(&self, campaign: &str) -> String {
+        let Some((heading, lines)) = self.shapes(campaign) else { return String::new() };
+        format!("\n{heading}\n  {}\n", lines.join("\n  "))
     }
 
     /// Names the parts that some of the `runs` did not test.

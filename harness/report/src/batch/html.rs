@@ -131,6 +131,12 @@ fn render_coverage(batch: &BatchTally) -> Html {
                 @for gap in batch.gaps() { p { (with_code(&gap)) } }
             }
         }
+        @for (heading, lines) in batch.shapes() {
+            section {
+                h2 { (heading) }
+                ul { @for line in lines { li { (line) } } }
+            }
+        }
     }
 }
 

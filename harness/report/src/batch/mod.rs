@@ -11,6 +11,7 @@ mod labels;
 pub(crate) mod markdown;
 pub mod matrix;
 mod run_link;
+mod shapes;
 pub mod sites;
 pub(crate) mod tally;
 

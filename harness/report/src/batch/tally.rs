@@ -452,9 +452,16 @@ impl BatchTally {
         self.campaigns.iter().flat_map(CampaignTally::gaps).collect()
     }
 
+    /// Returns the heading and the lines of the account of each campaign that varies.
+    pub(super) fn shapes(&self) -> impl Iterator<Item = (String, Vec<String>)> {
+        self.campaigns.iter().filter_map(|tally| tally.coverage.shapes(&tally.campaign))
+    }
+
     /// Renders the account of what the runs tested, for a terminal.
     pub fn coverage_text(&self, verbose: bool) -> String {
-        if verbose { self.coverage().text_with(&self.gaps()) } else { self.coverage().brief_text(self.runs()) }
+        let shapes = String::from_iter(self.campaigns.iter().map(|it| it.coverage.shapes_text(&it.campaign)));
+        let sum = self.coverage();
+        shapes + &if verbose { sum.text_with(&self.gaps()) } else { sum.brief_text(self.runs()) }
     }
 
     /// Returns the new findings, worst first, followed by the known findings, most frequent first.

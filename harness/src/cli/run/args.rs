@@ -12,7 +12,7 @@ use hearsay_engine::shell_word;
 use hearsay_machine::Jobs;
 use hearsay_plan::campaign::overrides::{Axis, Override, OverrideError};
 use hearsay_plan::campaign::{Campaign, load_with};
-use hearsay_plan::{Plan, make_plan, make_swarm_plan};
+use hearsay_plan::{Plan, SwarmMode, make_plan, make_swarm_plan};
 use hearsay_report::counted;
 use hearsay_support::durations::parse_time;
 
@@ -55,6 +55,10 @@ pub(crate) struct RunArgs {
     /// settings in its `swarm` section
     #[arg(long, conflicts_with = "plan", help_heading = PLAN)]
     pub(crate) swarm: bool,
+    /// Give every seed of a subject's standard campaign the plain shape, instead of varying its
+    /// settings, load and faults
+    #[arg(long, conflicts_with_all = ["plan", "swarm"], help_heading = PLAN)]
+    pub(crate) no_swarm: bool,
     /// Override a key of the campaign or a parameter of its subject, such as write_level=one. KEY is
     /// a dotted path or its last components, and VALUE is YAML. Can be repeated
     #[arg(long, value_name = "KEY=VALUE", conflicts_with = "plan", help_heading = PLAN)]
@@ -274,7 +278,20 @@ impl RunArgs {
         plan
     }
 
-    /// The plan of a seed.
+    pub(crate) fn swarm_mode(&self) -> SwarmMode {
+        match (self.swarm, self.no_swarm) {
+            (true, _) => SwarmMode::Subsets,
+            (_, true) => SwarmMode::Off,
+            _ => SwarmMode::Shapes,
+        }
+    }
+
+    /// Returns the option that selects the [`SwarmMode`], unless that is the default.
+    pub(crate) fn swarm_option(&self) -> Option<&'static str> {
+        self.swarm.then_some("--swarm").or(self.no_swarm.then_some("--no-swarm"))
+    }
+
+    /// Returns the plan of a seed. A standard campaign keeps its plain shape.
     pub(crate) fn plan_of(&self, campaign: &Campaign, seed: u64) -> Plan {
         self.plant(if self.swarm { make_swarm_plan(campaign, seed) } else { make_plan(campaign, seed) })
     }
@@ -286,7 +303,7 @@ impl RunArgs {
 
     /// Describes the seeds, time limit and shard, for the heading.
     pub(crate) fn describe_seeds(&self, first: u64) -> String {
-        let swarm = if self.swarm { ", with --swarm" } else { "" };
+        let swarm = self.swarm_option().map(|option| format!(", with {option}")).unwrap_or_default();
         let time = self.time.map_or(String::new(), |time| format!(" for {:.0} s", time.as_secs_f64()));
         let seeds = self.seeds.map_or("seeds".to_owned(), |count| counted(count, "seed"));
         format!("{seeds} from {first}{time}{swarm}{}", self.describe_shard())
@@ -296,7 +313,7 @@ impl RunArgs {
     pub(crate) fn replay_prefix(&self, campaign: &str) -> String {
         let word = shell_word(Path::new(campaign));
         let sim = if self.sim { " --sim" } else { "" };
-        let swarm = if self.swarm { " --swarm" } else { "" };
+        let swarm = self.swarm_option().map(|option| format!(" {option}")).unwrap_or_default();
         format!(
             "hearsay run {word}{}{sim}{swarm}{}{}{} --seed",
             self.set_options(),
@@ -340,7 +357,11 @@ impl RunArgs {
 
     /// Describes the seeds of all shards together.
     pub(crate) fn describe_all_seeds(&self, first: u64) -> String {
-        let swarm = if self.swarm { ", a swarm" } else { "" };
+        let swarm = match self.swarm_mode() {
+            SwarmMode::Off => ", plain shapes",
+            SwarmMode::Shapes => "",
+            SwarmMode::Subsets => ", a swarm",
+        };
         let count = self.seeds.map_or(String::new(), |count| format!("{count} "));
         format!("{count}seeds from {first}{swarm}")
     }

@@ -51,6 +51,7 @@ impl RunArgs {
 
         for (name, is_set) in [
             ("--swarm", self.swarm),
+            ("--no-swarm", self.no_swarm),
             ("--json", self.json),
             ("--keep-data", self.keep_data),
             ("--require-faults", self.require_faults),
@@ -84,7 +85,7 @@ impl RunArgs {
                 .args(&self.campaign)
                 .args(["--seed", &job.seed.to_string()])
                 .args(self.set.iter().map(|setting| format!("--set={setting}")))
-                .args(self.swarm.then_some("--swarm")),
+                .args(self.swarm_option()),
         };
         command.arg("--store").arg(&self.store);
         let firewall = self.firewall.to_possible_value().expect("every kind of firewall has a name");

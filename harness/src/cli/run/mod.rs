@@ -20,7 +20,7 @@ use std::process::ExitCode;
 use hearsay_engine::RunReport;
 use hearsay_engine::store::check_latest_link;
 use hearsay_plan::campaign::{Campaign, expects_less};
-use hearsay_plan::{Calibration, Inputs, Plan};
+use hearsay_plan::{Inputs, Plan, plain_seed, plan_run};
 
 use super::output::{Verbosity, exit_after, failed, print_json, print_report, report_usage_error, verbosity, warn};
 use super::platform::{self, Sandbox};
@@ -35,11 +35,11 @@ const RANDOM_SEED_END: u64 = 1_000_000_000;
 /// run then re-executes the program `inside` a sandbox.
 pub(super) fn run(args: &RunArgs, inside: Option<Sandbox>) -> ExitCode {
     if let Some(plan) = args.campaign.as_deref().and_then(paths::plan_of_stored_run) {
-        let is_varied = args.swarm || !args.set.is_empty() || !args.matrix.is_empty();
+        let is_varied = args.swarm_option().is_some() || !args.set.is_empty() || !args.matrix.is_empty();
         if args.seed.is_some() || args.runs_max().is_some() || is_varied || !args.more.is_empty() {
             return report_usage_error(&format!(
                 "{} is the plan of a single run, so it cannot be combined with --seed, --seeds, --for, \
-                 --swarm, --set, --matrix or other campaigns\n\
+                 --swarm, --no-swarm, --set, --matrix or other campaigns\n\
                  help: remove those arguments, or name the campaign instead of the run",
                 plan.display()
             ));
@@ -136,7 +136,8 @@ fn load_plan(args: &RunArgs, is_outside_sandbox: bool) -> Result<Plan, String> {
         return Plan::load(path).map_err(|error| error.to_string());
     }
     let name = args.campaign.as_deref().expect("clap requires a campaign or a plan");
-    let campaign = args.load(name).map_err(|error| error.to_string())?;
+    let seed = args.seed.unwrap_or_else(random_seed);
+    let (campaign, plan) = plan_run(name, &args.set, args.swarm_mode(), seed).map_err(|error| error.to_string())?;
     if is_outside_sandbox && args.end_with.is_none() {
         for warning in &campaign.warnings {
             warn(warning);
@@ -147,9 +148,6 @@ fn load_plan(args: &RunArgs, is_outside_sandbox: bool) -> Result<Plan, String> {
     if is_user_campaign && is_outside_sandbox && args.end_with.is_none() && verbosity() != Verbosity::Quiet {
         warn_about_unchecked_guarantees(name, &campaign);
     }
-    let mut plan = args.plan_of(&campaign, args.seed.unwrap_or_else(random_seed));
-    hearsay_plan::add_standard_preload(&mut plan, &campaign, name);
-    plan.calibration = if args.swarm { None } else { Calibration::of(name, &args.set) };
     Ok(plan)
 }
 
@@ -168,10 +166,10 @@ fn warn_about_unchecked_guarantees(name: &str, campaign: &Campaign) {
     ));
 }
 
-/// Returns a random seed. Randomly keyed hashing is the standard library's only source of
+/// Returns a random seed with the plain shape. Randomly keyed hashing is the standard library's only source of
 /// randomness.
 fn random_seed() -> u64 {
-    RandomState::new().build_hasher().finish() % RANDOM_SEED_END
+    plain_seed(RandomState::new().build_hasher().finish() % RANDOM_SEED_END)
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 //! An operation takes effect at one instant on the replicas that it reaches. [`Store::tick`] does the background
 //! work. The store notes the first effect of its bug from its own state, and shares no code with the checkers.
 
+mod disks;
 mod election;
 mod network;
 mod node;
@@ -39,6 +40,10 @@ const FLUSH_INTERVAL: Duration = Duration::from_secs(5);
 const JOIN_DELAY_MAX: Duration = Duration::from_secs(1);
 /// The node that the bugs of a single node affect.
 const SECOND_NODE: NodeId = NodeId(2);
+/// The size of the largest value that [`Bug::LargeValuesNotSynced`] syncs.
+const SMALL_VALUE_MAX: usize = 500;
+/// The time after a kill in which another one triggers [`Bug::SecondCrashIsFatal`].
+const SECOND_CRASH_WITHIN: Duration = Duration::from_secs(3);
 /// A time that no run reaches.
 const NEVER: Duration = Duration::from_secs(1 << 30);
 
@@ -48,9 +53,11 @@ pub(crate) struct SharedStore(Arc<Mutex<Store>>);
 
 impl SharedStore {
     /// Starts all nodes with empty disks.
-    pub(crate) fn start(case: &Case) -> SharedStore {
+    pub(crate) fn start(case: &Case, parameters: &BTreeMap<String, String>) -> SharedStore {
         let mut store = Store {
             case: *case,
+            snapshot_every: parameters.get("snapshot_every").and_then(|it| it.parse().ok()).unwrap_or(usize::MAX),
+            has_hints: parameters.get("hints").is_none_or(|hints| hints == "true"),
             began: Instant::now(),
             now: Duration::ZERO,
             ticked_at: Duration::ZERO,
@@ -87,6 +94,8 @@ impl SharedStore {
 /// The state of all nodes.
 pub(crate) struct Store {
     case: Case,
+    snapshot_every: usize,
+    has_hints: bool,
     began: Instant,
     /// The time since `began`.
     now: Duration,
@@ -115,6 +124,7 @@ impl Store {
         if self.suffers(Bug::LeavesRing) {
             self.note_effect(format!("{SECOND_NODE} left the ring"));
         }
+        self.continue_slow_syncs();
         self.deliver_pushes();
         self.elect();
         for node in self.ids() {
@@ -141,7 +151,7 @@ impl Store {
             return false;
         }
         let timing = self.case.timing;
-        let hangs = self.has(Bug::HangsAtRestart) && self.node(node).starts > 0;
+        let hangs = (self.has(Bug::HangsAtRestart) && self.node(node).starts > 0) || self.node(node).is_ruined;
         if hangs {
             self.note_effect(format!("{node} never finished its start"));
         }
@@ -166,7 +176,25 @@ impl Store {
         if self.case.design.storage == Storage::Memory {
             self.wipe(node);
         }
+        self.suffer_kill(node);
         self.node_mut(node).process.take().is_some()
+    }
+
+    /// Applies the bugs that damage the disk of a node when it is killed.
+    fn suffer_kill(&mut self, node: NodeId) {
+        let now = self.now;
+        let was_killed_recently =
+            self.node_mut(node).killed_at.replace(now).is_some_and(|at| now < at + SECOND_CRASH_WITHIN);
+        match self.case.bug {
+            Some(Bug::SecondCrashIsFatal) => self.node_mut(node).is_ruined |= was_killed_recently,
+            Some(Bug::FlushIsNotAtomic) => self.node_mut(node).is_ruined |= self.node(node).is_flushing,
+            Some(Bug::SnapshotIsPartial) => {
+                let first_kept = self.node(node).disk.writes().saturating_sub(self.snapshot_every);
+                let discarded = self.node_mut(node).disk.discard(|position, _| position < first_kept);
+                self.note_lost_writes(&discarded);
+            }
+            _ => {}
+        }
     }
 
     /// Erases a node's data.
@@ -188,6 +216,10 @@ impl Store {
         for &node in nodes {
             self.node_mut(node).holds_syncs = false;
             discarded.extend(self.node_mut(node).disk.discard_unsynced());
+            if self.has(Bug::LargeValuesNotSynced) {
+                let is_large = |write: &Write| write.value.as_str().is_some_and(|text| text.len() > SMALL_VALUE_MAX);
+                discarded.extend(self.node_mut(node).disk.discard(|_, write| is_large(write)));
+            }
         }
         self.note_lost_writes(&discarded);
         discarded.len()

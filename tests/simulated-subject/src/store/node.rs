@@ -45,8 +45,14 @@ pub(crate) struct Node {
     pub(crate) disk: Disk,
     pub(crate) process: Option<Process>,
     pub(crate) starts: u64,
-    /// Whether no sync completes, because the power is about to fail.
+    /// Whether no sync completes at once, because the disk is slow or the power is about to fail.
     pub(crate) holds_syncs: bool,
+    pub(super) slow_disk: Option<super::disks::SlowDisk>,
+    /// Whether the command `flush` is running.
+    pub(crate) is_flushing: bool,
+    /// Whether a bug has left files from which the node cannot start.
+    pub(super) is_ruined: bool,
+    pub(super) killed_at: Option<Duration>,
     /// The newest stamp at the time when the node last lost its data.
     pub(super) wiped_after: u64,
 }
@@ -99,7 +105,15 @@ impl Disk {
 
     /// Returns to the last sync, and returns the discarded writes.
     pub(super) fn discard_unsynced(&mut self) -> Vec<Write> {
-        let discarded = self.log.split_off(self.synced);
+        let synced = self.synced;
+        self.discard(|position, _| position >= synced)
+    }
+
+    /// Removes and returns the writes that `is_lost` selects by their positions and contents.
+    pub(super) fn discard(&mut self, is_lost: impl Fn(usize, &Write) -> bool) -> Vec<Write> {
+        let mut positions = 0..;
+        let discarded = Vec::from_iter(self.log.extract_if(.., |write| is_lost(positions.next().unwrap_or(0), write)));
+        self.synced = self.synced.min(self.log.len());
         if !discarded.is_empty() {
             self.cells = self.log.iter().map(|write| (write.cell, write.clone())).collect();
         }

@@ -125,6 +125,7 @@ impl Store {
             Some(Bug::NoAntiEntropy | Bug::ReadRepairOnly) => state.disk.has_joined,
             Some(Bug::RepairsOnlyAtStartup) => state.process.as_ref().is_some_and(|it| it.unread_peers.is_empty()),
             Some(Bug::SyncSkipsTombstones) => write.value.is_null(),
+            Some(Bug::OnlyHintsCarryDeletes) => write.value.is_null() && !self.has_hints,
             Some(Bug::CursorSurvivesWipe) => predates_wipe,
             Some(Bug::RefillSkipsOneKey) => predates_wipe && write.cell.key == SKIPPED_KEY,
             _ => false,

@@ -99,7 +99,11 @@ fn a_start_that_needs_names_is_found() {
 #[test]
 fn a_partition_can_block_only_udp() {
     require!(python);
-    check("partition: {target: broker, protocol: udp, for: 3s}", "only-udp", LOSES_FEED);
+    let kind = "partition: {target: broker, protocol: udp, for: 3s}";
+    // The corrected subscriber sends no UDP, so the fault has nothing to block.
+    let arguments = ["run", "campaign.yaml", "--seed", "1", "--set", "faults.optional=partition"];
+    workspace("only-udp", kind, 2).run(&arguments).expect_code(1).expect_output(LOSES_FEED);
+    workspace("none", kind, 40).run(&arguments).expect_code(0);
 }
 
 #[test]

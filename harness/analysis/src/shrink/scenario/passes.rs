@@ -8,6 +8,7 @@ use hearsay_plan::Plan;
 use hearsay_plan::steps::{STEPS, Step, Task, is_read};
 
 use super::keys::{OF_FINAL_STATE, share_clients};
+use super::steps::remove_unused_spares;
 use crate::shrink::Anomaly;
 use crate::shrink::search::Search;
 use crate::shrink::sweep::sweep;
@@ -33,6 +34,7 @@ impl Search<'_> {
         let keeps_faults = checks_results && self.best().steps.iter().any(depends_on_faults);
         let is_fault = |step: &Step| matches!(step.task, Task::Inject { .. }) && !keeps_faults;
 
+        self.restore_defaults();
         // A trial on real processes is expensive, so the most likely simplification comes first.
         self.accept_first(1, &|best, _| {
             (!checks_results && !best.runs_workload()).then(|| {
@@ -117,5 +119,6 @@ fn changed(plan: &Plan, change: impl FnOnce(&mut Plan)) -> Plan {
         plan.steps.iter().take_while(|step| matches!(step.task, Task::Sleep { .. } | Task::Await { .. })).count();
     plan.steps.drain(..idle);
     plan.fit_to_steps();
+    remove_unused_spares(&mut plan);
     plan
 }

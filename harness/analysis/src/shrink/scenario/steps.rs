@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use hearsay_checkers::gossip::CONVERGENCE;
+use hearsay_core::NodeId;
 use hearsay_plan::steps::{Condition, IntendedOutcome, NodeChoice, STEPS, Step, Task};
 use hearsay_plan::{PRELOAD, Plan, Preload};
 use hearsay_support::NS_PER_MS;
@@ -11,6 +12,7 @@ use hearsay_workloads::{Expectation, LIMITS, RESTARTS};
 use super::FailedRun;
 use super::events::Event;
 use crate::shrink::Anomaly;
+use crate::shrink::fault_parts::without_node;
 
 /// The way in which the pauses between events become steps.
 #[derive(Clone, Copy)]
@@ -56,7 +58,25 @@ pub(super) fn scenario(run: &FailedRun, anomaly: &Anomaly, mut events: Vec<Event
         plan.triggers.clear();
     }
     plan.fit_to_steps();
+    remove_unused_spares(&mut plan);
     Some(with_only(plan, anomaly)).filter(|plan| plan.is_scenario() && plan.validate().is_empty())
+}
+
+/// Removes the last spares if no step adds them, because the text of a scenario has only the nodes that join. The plan
+/// becomes invalid if a step still needs one.
+pub(super) fn remove_unused_spares(plan: &mut Plan) {
+    let joins = plan.faults.iter().filter_map(|planned| planned.fault.ring_change()?.joining_node()).count();
+    while usize::from(plan.spares) > joins {
+        let spare = NodeId(plan.cluster.members.len() as u16 + plan.spares);
+        for planned in plan.faults.iter_mut().filter(|planned| planned.fault.pairs().is_some()) {
+            planned.fault = without_node(&planned.fault, spare).unwrap_or(planned.fault.clone());
+        }
+        for zone in &mut plan.zones.list {
+            zone.nodes.retain(|node| *node != spare);
+        }
+        plan.spares -= 1;
+        plan.fit_to_steps();
+    }
 }
 
 /// Lets a system refuse the operations during a fault. A fixed release may do that, and it has to pass the scenario.

@@ -7,6 +7,7 @@ pub(crate) mod pace;
 pub(crate) mod preload;
 mod process;
 mod publish;
+mod revisits;
 pub(crate) mod schedule;
 mod sessions;
 pub(crate) mod steps;

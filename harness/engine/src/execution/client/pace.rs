@@ -15,6 +15,7 @@ use hearsay_core::NodeId;
 use hearsay_plan::{Continuation, Coordinators, Plan, PlannedOperation};
 use hearsay_support::NS_PER_MS;
 
+use super::revisits::Revisits;
 use super::schedule::Due;
 use crate::record::Service;
 
@@ -56,6 +57,7 @@ pub(crate) struct PaceState {
     /// The spare nodes of a subject that have never been ready, and the members that can take their operations.
     pub(crate) unready: BTreeSet<NodeId>,
     pub(crate) servers: Vec<NodeId>,
+    pub(crate) revisits: Revisits,
     pub(crate) open_operations: u64,
     pub(crate) successes: u64,
 }
@@ -70,6 +72,7 @@ impl Pace {
             let changes = plan.faults.iter().filter_map(|planned| planned.fault.ring_change());
             state.unready = changes.filter_map(|change| change.joining_node()).collect();
         }
+        state.revisits = Revisits::new(plan);
         state.held_since = plan.is_scenario().then_some(0);
         state.step_ms = plan.is_scenario().then_some(0);
         Pace(Mutex::new(state).into(), Mutex::new(Continuation::of(plan)).into())

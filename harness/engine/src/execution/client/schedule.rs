@@ -13,6 +13,7 @@ use hearsay_plan::PlannedOperation;
 
 use super::failover::Failover;
 use super::pace::{Pace, RETRY_INTERVAL};
+use super::revisits::PastReads;
 use super::steps::StepRequest;
 use crate::record::Attempt;
 
@@ -30,6 +31,7 @@ pub struct Schedule {
     pace: Option<(Pace, u32)>,
     /// The node and the start of the latest operation.
     latest: Option<(NodeId, u64)>,
+    past_reads: PastReads,
     detour_ns: [u64; 2],
     /// Whether the pace counts the latest operation as open.
     is_open: bool,
@@ -78,6 +80,7 @@ impl Schedule {
             failover: None,
             pace: None,
             latest: None,
+            past_reads: PastReads::default(),
             detour_ns: [0; 2],
             is_open: false,
             step: None,
@@ -109,6 +112,9 @@ impl Schedule {
                 continue;
             }
             if let Some((pace, _)) = &mut pace {
+                if self.step.is_none() {
+                    pace.revisits.redirect(&mut self.past_reads, &mut operation, now);
+                }
                 pace.begin(now, &mut operation);
             }
             self.is_open = true;
@@ -160,6 +166,7 @@ impl Schedule {
         };
         if outcome == Outcome::Ok {
             pace.successes += 1;
+            pace.revisits.note_success(&mut self.past_reads, node, (kind == "read").then_some(key), now);
             let served = pace.served.entry(node).or_default();
             *served = started.max(*served);
         }

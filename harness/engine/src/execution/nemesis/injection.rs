@@ -3,7 +3,7 @@
 use futures::StreamExt;
 
 use hearsay_core::NodeId;
-use hearsay_faults::{ActiveFaults, Evidence, HarnessResult, Requirements, Step};
+use hearsay_faults::{ActiveFaults, Evidence, Fault, HarnessResult, Requirements, Step};
 use hearsay_plan::subject::Purpose;
 
 use super::ring_changes::note_phases;
@@ -49,7 +49,7 @@ impl Nemesis<'_> {
         Ok(())
     }
 
-    async fn inject(&mut self, index: usize) -> HarnessResult<()> {
+    pub(super) async fn inject(&mut self, index: usize) -> HarnessResult<()> {
         let planned = &self.plan.faults[index];
         let is_triggered = self.triggers.has(index);
         if !is_triggered {
@@ -89,7 +89,7 @@ impl Nemesis<'_> {
         self.environment.fault_begins(id, &format!("{} {nodes}", report.name));
         let began = self.environment.now();
         self.end_calm();
-        let evidence = self.probe.injector.inject_fault(self.environment.primitives(), id, fault).await?;
+        let evidence = self.inject_with_interruption(index).await?;
         if let Some(reason) = &evidence.left_out {
             self.resume_calm();
             self.environment.fault_ends(id);
@@ -135,6 +135,15 @@ impl Nemesis<'_> {
         }
     }
 
+    /// Tells the clients about the nodes that the heal of a fault has brought back.
+    fn note_returns(&self, fault: &Fault) {
+        let Some(pace) = self.environment.pace() else { return };
+        let effects = ActiveFaults::combined([fault]);
+        for node in effects.absent.into_iter().filter(|node| self.plan.serves_clients(*node)) {
+            pace.state().revisits.note_return(node, self.now());
+        }
+    }
+
     /// Moves a single-node fault to the leader if the plan asks for that, and returns the leader.
     pub(super) async fn aim_at_leader(&mut self, index: usize) -> Option<NodeId> {
         let planned = &self.plan.faults[index];
@@ -152,9 +161,12 @@ impl Nemesis<'_> {
         leader.inspect(|leader| self.exchange(index, node, *leader))
     }
 
-    async fn heal(&mut self, index: usize) -> HarnessResult<()> {
+    pub(super) async fn heal(&mut self, index: usize) -> HarnessResult<()> {
         if self.is_lasting(index) && self.ledger.injected.contains_key(&index) {
             return self.abandon(index).await;
+        }
+        if self.ledger.injected.contains_key(&index) {
+            self.restart_interrupted_joiner(index).await?;
         }
         let Some(injected) = self.ledger.injected.remove(&index) else { return Ok(()) };
         let id = &self.plan.faults[index].id;
@@ -188,6 +200,7 @@ impl Nemesis<'_> {
         }
 
         self.update_failover();
+        self.note_returns(fault);
         self.note_idle(index, &injected, &evidence, &mut report);
         self.log(&report, "heal", Some(&evidence), None)?;
 

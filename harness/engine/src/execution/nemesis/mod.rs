@@ -20,6 +20,7 @@
 mod backups;
 mod gaps;
 mod injection;
+mod interruptions;
 mod lasting;
 mod ledger;
 mod recovery_waits;
@@ -111,6 +112,7 @@ pub(super) struct Nemesis<'a> {
     transfers: transfers::Transfers<'a>,
     backups: backups::Backups,
     gaps: gaps::Gaps<'a>,
+    interruptions: interruptions::Interruptions,
 }
 
 impl<'a> Nemesis<'a> {
@@ -136,6 +138,7 @@ impl<'a> Nemesis<'a> {
             transfers: Default::default(),
             backups: backups::Backups::new(plan),
             gaps: Default::default(),
+            interruptions: Default::default(),
         }
     }
 

@@ -91,6 +91,7 @@ impl Nemesis<'_> {
         let calm_since = self.obstructing().is_empty().then(|| self.now());
         if let Some(pace) = self.environment.pace() {
             pace.state().service.restart(calm_since);
+            pace.state().revisits.is_in_fault = !self.ledger.injected.is_empty();
         }
     }
 

@@ -36,7 +36,9 @@ impl Nemesis<'_> {
                 self.disarm();
                 self.skip_for(index, Obstacle::Late)?;
             }
-            if self.ledger.obstacles.contains_key(&index) {
+            // An interruption has already run with its command.
+            let has_run = step == FaultStep::Inject && self.ledger.reports.contains_key(&index);
+            if has_run || self.ledger.obstacles.contains_key(&index) {
                 continue;
             }
 
@@ -52,6 +54,7 @@ impl Nemesis<'_> {
                     self.repeat_failed_maintenance().await?;
                     self.prepare_lasting_fault().await?;
                 }
+                FaultStep::Inject if self.meets_interruption(index) => {}
                 FaultStep::Inject => self.await_recovery(index, gap_ms).await?,
                 FaultStep::Heal if self.is_lasting(index) => {}
                 FaultStep::Heal => {

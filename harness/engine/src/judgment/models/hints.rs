@@ -7,6 +7,8 @@ use crate::judgment::Run;
 use crate::record::final_reads_from;
 use crate::schedule::HINTS_DRAINED;
 
+const NO_HINT: &str = "No poll found a hint, so hinted handoff was not tested. Write while a replica is down, and keep it down for longer.";
+
 /// Returns the verdict, unless the model or the run is of another kind.
 pub(super) fn check(run: &Run<'_>, model: &str) -> Option<Verdict> {
     let plan = run.plan.filter(|plan| model == HINTS_DRAINED && plan.abilities().reports_pending_work)?;
@@ -20,12 +22,11 @@ pub(super) fn check(run: &Run<'_>, model: &str) -> Option<Verdict> {
 
     let reports = || run.facts.pending_work.values();
     if reports().all(|it| it.hints_max == 0) {
-        let sentence = if reports().any(|it| it.hints_left.is_some()) {
-            "No poll found a hint, so hinted handoff was not tested. Write while a replica is down, and keep it down for longer."
-        } else {
-            "No node reported a count with the name `hints` in its pending work."
+        let (reason, sentence) = match reports().any(|it| it.hints_left.is_some()) {
+            true => (Reason::NothingToJudge, NO_HINT),
+            false => (Reason::NotObserved, "No node reported a count with the name `hints` in its pending work."),
         };
-        return Some(Verdict::new(model).unknown(Reason::NotObserved, sentence));
+        return Some(Verdict::new(model).unknown(reason, sentence));
     }
 
     let nodes = members_at_end(plan).into_iter().filter(|node| plan.serves_clients(*node)).map(|node| {

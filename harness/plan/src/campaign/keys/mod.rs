@@ -154,6 +154,9 @@ pub(super) const FAULTS_KEYS: &[KeySpec] = &[
     key!("target", Shape::Word(&["any", "leader"]), default "any",
         "The node that single-node faults affect. `leader` requires a subject with a built-in client or a `leader` key. \
          A fault's own `target` takes precedence."),
+    key!("interruptions", Shape::Boolean, default "false",
+        "Whether a further fault [hits each change of the members](standard-campaign.md#interruptions), and each \
+         maintenance command after its first run. Requires a subject."),
     key!("lasting", Shape::List(&Shape::Any("fault")), unset "every fault is healed",
         "The choices for a last fault that is [never healed](lasting-faults.md), such as \
          `[{crash: {nodes: one}}]`."),

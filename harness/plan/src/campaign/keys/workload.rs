@@ -107,6 +107,10 @@ const COLD_KEYS: KeySpec = key!("cold_keys", Shape::Integer(0, crate::bounds::CO
     "Additional keys that clients change up to three times and do not read afterward, so that only anti-entropy can \
      repair them. If `mix` has deletes, half of them end with a delete. With a subject's siblings, a read precedes the last change.");
 
+const REVISITS: KeySpec = key!("revisits", Shape::Integer(0, 100), unset "the clients follow the plan",
+    "The percentage of operations that [follow the faults](standard-campaign.md#revisits): they go to a node that has \
+     just returned, or read a key again through another node.");
+
 /// The keys under `workload.register`.
 pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![
     mix_key!(MIX_KEYS, "{read: 50, write: 50}"),
@@ -116,6 +120,7 @@ pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![
     key!("write_primaries", READ_LEVELS, unset "no minimum",
         "With `cluster.sloppy`, how many of the replicas that acknowledge a write must be primary replicas (PW)."),
     COLD_KEYS,
+    REVISITS,
     key!("deletes", Shape::Word(&["required", "if-supported"]), unset "`required`",
         "With `if-supported`, reads replace the deletes in `mix` if the subject or its client declares them \
          `unsupported`, and the report says so."),
@@ -130,8 +135,14 @@ pub(in crate::campaign) const REGISTER_KEYS: &[KeySpec] = workload_keys![
 pub(in crate::campaign) const MIX_KEYS: &[KeySpec] = &[READ, WRITE, DELETE];
 
 /// The keys under `workload.set`.
-pub(super) const SET_KEYS: &[KeySpec] =
-    workload_keys![mix_key!(SET_MIX_KEYS, "{read: 20, add: 80}"), SET_VALUE_BYTES, COLD_KEYS, ROUTING, SESSIONS];
+pub(super) const SET_KEYS: &[KeySpec] = workload_keys![
+    mix_key!(SET_MIX_KEYS, "{read: 20, add: 80}"),
+    SET_VALUE_BYTES,
+    COLD_KEYS,
+    REVISITS,
+    ROUTING,
+    SESSIONS
+];
 
 const SET_VALUE_BYTES: KeySpec = key!("value_bytes", VALUE_SIZE, unset "no padding",
     "The minimum size of an element, in bytes. Requires a subject.");
@@ -148,7 +159,7 @@ pub(super) const SET_MIX_KEYS: &[KeySpec] = &[
 
 /// The keys under `workload.counter`.
 pub(super) const COUNTER_KEYS: &[KeySpec] =
-    workload_keys![mix_key!(COUNTER_MIX_KEYS, "{read: 20, add: 80}"), COLD_KEYS, ROUTING, SESSIONS];
+    workload_keys![mix_key!(COUNTER_MIX_KEYS, "{read: 20, add: 80}"), COLD_KEYS, REVISITS, ROUTING, SESSIONS];
 
 /// The keys under `workload.counter.mix`.
 pub(super) const COUNTER_MIX_KEYS: &[KeySpec] = &[READ, ADD, UPDATE];

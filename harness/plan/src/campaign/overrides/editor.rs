@@ -3,7 +3,7 @@
 use hearsay_faults::reading::{Key, Mistake, Mistakes, Node, Place, Value};
 
 use super::paths::{FIXED_KEYS, Paths, Step, assign, dotted, entry, switched_workload};
-use crate::campaign::load::{Source, find, load};
+use crate::campaign::load::Source;
 use crate::campaign::parse::{is_all_guarantees, parse_tree, with_implied_workload};
 use crate::campaign::{Campaign, CampaignError};
 use crate::subject::without_secret_lines;
@@ -13,33 +13,21 @@ use super::{Override, OverrideError};
 /// The line number of the first override.
 const FIRST_LINE: u64 = 1 << 32;
 
-/// Loads a campaign like [`load`](load()), and applies the overrides. `is_swarm` states
-/// whether plans will be generated with [`make_swarm_plan`](crate::make_swarm_plan).
-///
-/// The order of the overrides does not matter: a section is replaced before the keys in it.
-///
-/// # Errors
-/// Returns an error if a key is unknown, ambiguous, given twice or without effect, or if the
-/// resulting campaign is invalid.
-pub fn load_with(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Result<Campaign, OverrideError> {
-    let campaign = load_edited(name_or_path, overrides, is_swarm)?;
-    if is_swarm && campaign.script.is_some() {
-        return Err(OverrideError::Invalid(format!(
-            "--swarm does not apply to {name_or_path}, because its steps are written for one configuration\n\
-             help: vary the settings with --matrix"
-        )));
-    }
-    Ok(campaign)
+/// A campaign with its overrides.
+pub(super) struct Edited {
+    pub(super) campaign: Campaign,
+    /// The complete path of each override.
+    pub(super) paths: Vec<String>,
 }
 
-fn load_edited(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Result<Campaign, OverrideError> {
-    if overrides.is_empty() {
-        return Ok(load(name_or_path)?);
-    }
-    let source = find(name_or_path, overrides.iter().find_map(node_count))?;
+/// Applies the overrides to a campaign, and parses it. Their order does not matter: a section is replaced before the
+/// keys in it.
+pub(super) fn edit(source: Source, overrides: &[Override], is_swarm: bool) -> Result<Edited, OverrideError> {
     let root = match Node::parse(&source.text) {
-        Ok(root) if matches!(root.value, Value::Map(_)) => with_implied_workload(&root, &source.directory).into_owned(),
-        _ => return Ok(load(name_or_path)?),
+        Ok(root) if matches!(root.value, Value::Map(_)) && !overrides.is_empty() => {
+            with_implied_workload(&root, &source.directory).into_owned()
+        }
+        _ => return Ok(Edited { campaign: source.parse()?, paths: Vec::new() }),
     };
     let mut editor = Editor { source, overrides, is_swarm, root, applied: Vec::new() };
     // The top-level keys, such as `workload` and `subject`, determine which other keys exist.
@@ -58,12 +46,7 @@ fn load_edited(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Re
         }
         editor.apply(index, &editor.spelled_as_in_file(path))?;
     }
-    editor.parse()
-}
-
-/// Returns the number of nodes, if the override sets it.
-fn node_count(setting: &Override) -> Option<u16> {
-    if matches!(setting.key(), "nodes" | "cluster.nodes") { setting.value().parse().ok() } else { None }
+    Ok(Edited { campaign: editor.parse()?, paths: editor.applied.into_iter().map(|(_, path)| path).collect() })
 }
 
 fn place_of(index: usize) -> Place {
@@ -186,7 +169,8 @@ impl Editor<'_> {
             return Err(self.describe_errors(errors));
         }
         campaign.warnings = warnings.into_iter().map(|warning| self.describe_in_file(warning)).collect();
-        Ok(campaign.with_secrets_concealed(&self.source.files(&self.root)))
+        let sets_deadline = self.applied.iter().any(|(_, path)| matches!(&**path, "phases" | "phases.converge_within"));
+        Ok(self.source.complete(campaign, &self.root, sets_deadline))
     }
 
     fn override_at(&self, place: Place) -> Option<&Override> {

@@ -5,14 +5,17 @@
 //! such a line is reported at the command-line option instead.
 
 mod arguments;
-pub(super) mod editor;
+mod editor;
 mod paths;
+mod shapes;
 #[cfg(test)]
 mod tests;
 
 use super::CampaignError;
 
 pub use arguments::{Axis, COMBINATIONS_MAX, Override, combinations};
+pub(crate) use shapes::load_shaped;
+pub use shapes::load_with;
 
 /// A campaign could not be loaded with its overrides.
 #[derive(Debug, thiserror::Error)]

@@ -11,6 +11,7 @@ use crate::Subject;
 use crate::bounds::FAULTS_MAX;
 use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
+use crate::subject::standard::INTERRUPTIONS;
 use crate::targets::{Cluster, count, has_random_zone};
 use hearsay_faults::reading::{DURATION_MAX_MS, Key, Mistake, Node, Place, Reader, Span, Value, show_ms};
 use hearsay_faults::{FAULT_KINDS, FaultKind, PartitionShape, Target, Variant};
@@ -52,7 +53,11 @@ pub(super) fn read_faults(
     let lasting = lasting.unwrap_or_default();
     let optional = fields.get("optional").map(|node| read_optional(node, reader));
     let optional = optional.unwrap_or_default();
-    let schedule = FaultSchedule { between, at_once, spares, at_leader, kinds, lasting, optional };
+    let has_interruptions = fields.flag(INTERRUPTIONS, reader)?;
+    let schedule = FaultSchedule { between, at_once, spares, at_leader, has_interruptions, kinds, lasting, optional };
+    if let Some(choice) = fields.get(INTERRUPTIONS).filter(|_| has_interruptions) {
+        check_interruptions(&schedule, choice, cluster.subject, reader);
+    }
     check_spares(&schedule, node, reader);
     if let Some(choice) = fields.get(SILENT)
         && reader.flag(choice, SILENT).is_some()
@@ -130,6 +135,20 @@ pub(super) fn read_faults(
         return None;
     }
     Some(schedule)
+}
+
+/// Refuses `interruptions` where they have no effect.
+fn check_interruptions(schedule: &FaultSchedule, node: &Node, subject: Option<&Subject>, reader: &mut Reader) {
+    let mut variants = schedule.kinds.iter().flat_map(|kind| &kind.variants);
+    let has_target =
+        variants.any(|it| matches!(it, Variant::Join | Variant::Retire | Variant::Replace | Variant::Custom(..)));
+    if subject.is_none() {
+        let error = Mistake::new(node.place, format!("`{INTERRUPTIONS}` needs a subject"));
+        reader.note(error.help("raise `max_concurrent`, which lets faults overlap the changes of Hearsay's own nodes"));
+    } else if !has_target {
+        let error = Mistake::new(node.place, "the campaign has nothing to interrupt");
+        reader.note(error.help("add `join`, `retire`, `replace` or a `custom` maintenance command to `kinds`"));
+    }
 }
 
 /// Reads `optional`. A kind that the campaign does not list is allowed, so that one `--set` suits a batch of campaigns.

@@ -41,7 +41,7 @@ use self::subject::{check_maelstrom, check_subject, read_subject, read_subject_c
 use self::subject_settings::{read_parameters, take_named_levels, use_default_levels};
 use self::swarm::{SwarmContext, read_swarm};
 use self::workload::read_workload;
-use crate::bounds::{BROADCASTS_MAX, NAMES_ALLOWED, is_campaign_name};
+use crate::bounds::{BROADCASTS_MAX, CONVERGE_WITHIN_DEFAULT_MS, NAMES_ALLOWED, is_campaign_name};
 use crate::campaign::keys::{CAMPAIGN_KEYS, PHASES_KEYS};
 use crate::campaign::types::{Campaign, FaultSchedule, Phases, Script, Swarm};
 use crate::campaign::unused_keys::{audit, refuse_node_keys};
@@ -231,6 +231,7 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
             .as_ref()
             .map(|(parsed, _)| Script { exemptions: expect.exemptions.clone(), ..parsed.script.clone() }),
         swarm: swarm?,
+        varied: Vec::new(),
         fixed_models: expect::fixed_models(&expect),
         secondary_models: expect.secondary,
         by_promise: expect.is_derived,
@@ -368,7 +369,7 @@ const STEPS_MAX: u64 = 4 * OPERATIONS_MAX;
 fn read_converge_within(phases: &Fields<'_>, reader: &mut Reader) -> Option<u64> {
     match phases.get("converge_within") {
         Some(_) => phases.number("converge_within", reader),
-        None => Some(Phases::CONVERGE_WITHIN_DEFAULT_MS),
+        None => Some(CONVERGE_WITHIN_DEFAULT_MS),
     }
 }
 

@@ -11,7 +11,8 @@ use serde_json::Value;
 
 use super::{FlowMap, NotExpressible, SUBJECT_FILE, flow, list, serialized, string};
 use crate::Plan;
-use crate::campaign::{Phases, default_cluster, is_setting, keys_of_workload};
+use crate::bounds::CONVERGE_WITHIN_DEFAULT_MS;
+use crate::campaign::{default_cluster, is_setting, keys_of_workload};
 use crate::measures::Measure;
 use crate::script::{COMMAND_PREFIX, STEPS, verbs};
 use crate::subject::{self, Direction, Subject, standard_workloads};
@@ -44,7 +45,7 @@ pub(super) fn write(plan: &Plan, about: &str) -> Result<(String, Option<String>)
     let preload = plan.preload.map(|preload| crate::Preload { within_ms: None, ..preload });
     sections.add_some("preload", preload.map(|preload| flow(&serialized(&preload))));
 
-    if plan.phases.limits_differences || plan.phases.converge_within_ms != Phases::CONVERGE_WITHIN_DEFAULT_MS {
+    if plan.phases.limits_differences || plan.phases.converge_within_ms != CONVERGE_WITHIN_DEFAULT_MS {
         sections.add("phases", format!("{{converge_within: {}}}", show_ms(plan.phases.converge_within_ms)));
     }
     sections.add_some("limits", (!plan.limits.is_empty()).then(|| limits(plan)));
@@ -98,9 +99,14 @@ fn add_subject(plan: &Plan, subject: &Subject, sections: &mut FlowMap) -> Option
 
     sections.add("subject", string(if shipped.is_some() { &subject.name } else { SUBJECT_FILE }));
     let mut parameters = FlowMap::default();
-    for (name, value) in &subject.parameters {
+    for (name, value) in &mut subject.parameters {
+        // The scenario names the values that a seed has chosen, and the subject's file keeps its defaults.
+        let varied = plan.varied.iter().find(|it| it.is_parameter && it.name == *name && !it.is_default());
         let is_changed = shipped.as_ref().is_some_and(|shipped| shipped.parameters.get(name) != Some(value));
-        parameters.add_some(name, is_changed.then(|| string(value)));
+        parameters.add_some(name, (is_changed || varied.is_some()).then(|| string(value)));
+        if let Some(varied) = varied {
+            varied.default_value().clone_into(value);
+        }
     }
     sections.add_some("parameters", (!parameters.0.is_empty()).then_some(parameters));
 

@@ -560,6 +560,15 @@ fn the_subject_table_matches_the_parser() {
 
     let documents = [
         with_setup,
+        changed(&base, json!({"swarm": {"without": ["crash"]}})),
+        changed(
+            &base,
+            json!({
+                "parameters": {"a": "1"},
+                "start": ["server", "{a}"],
+                "swarm": {"parameters": {"a": ["2"]}, "one_at_a_time": ["a"], "nodes": [5]},
+            }),
+        ),
         changed(&base, json!({"secrets": ["A"], "not_secret": ["B"], "env_files": ["test.env"]})),
         changed(&base, json!({"image": "db", "forbidden_logs": ["panic"]})),
         changed(&base, json!({"upgrade": {"start": ["new"], "image": "db", "rejoin": {"start": ["new"]}}})),

@@ -1,0 +1,102 @@
+//! Combines the user's overrides with the shape that a seed chooses for a standard campaign.
+//!
+//! The plain campaign is loaded first. It shows which keys the overrides set, and the shape leaves those alone. An
+//! invalid override is therefore an error with every seed.
+
+use super::editor::{Edited, edit};
+use super::{Override, OverrideError};
+use crate::campaign::Campaign;
+use crate::campaign::load::{find, is_standard};
+use crate::shapes::{FAULT_PATTERN, ShapeSampler, VariedSetting};
+use crate::subject::standard::{CampaignShape, FaultPattern};
+
+const HINTS_DRAINED: &str = "hints-drained";
+
+/// Loads a campaign like [`load`](crate::campaign::load()), and applies the overrides. `is_swarm` states
+/// whether plans will be generated with [`make_swarm_plan`](crate::make_swarm_plan).
+///
+/// # Errors
+/// Returns an error if a key is unknown, ambiguous, given twice or without effect, or if the
+/// resulting campaign is invalid.
+pub fn load_with(name_or_path: &str, overrides: &[Override], is_swarm: bool) -> Result<Campaign, OverrideError> {
+    load_shaped(name_or_path, overrides, is_swarm, None)
+}
+
+/// Works like [`load_with`], and gives a standard campaign the shape of a seed.
+pub(crate) fn load_shaped(
+    name_or_path: &str,
+    overrides: &[Override],
+    is_swarm: bool,
+    seed: Option<u64>,
+) -> Result<Campaign, OverrideError> {
+    if is_standard(name_or_path) {
+        return load_standard(name_or_path, overrides, is_swarm, seed);
+    }
+    let campaign = edit(find(name_or_path, &CampaignShape::default())?, overrides, is_swarm)?.campaign;
+    if is_swarm && campaign.script.is_some() {
+        return Err(OverrideError::Invalid(format!(
+            "--swarm does not apply to {name_or_path}, because its steps are written for one configuration\n\
+             help: vary the settings with --matrix"
+        )));
+    }
+    Ok(campaign)
+}
+
+fn load_standard(
+    name_or_path: &str,
+    overrides: &[Override],
+    is_swarm: bool,
+    seed: Option<u64>,
+) -> Result<Campaign, OverrideError> {
+    let (patterns, others): (Vec<Override>, Vec<Override>) =
+        overrides.iter().cloned().partition(|setting| setting.key() == FAULT_PATTERN);
+    let mut shape = CampaignShape { nodes: others.iter().find_map(node_count), ..CampaignShape::default() };
+    let load = |shape: &CampaignShape| edit(find(name_or_path, shape)?, &others, is_swarm);
+    if let Some(setting) = patterns.first() {
+        let plain = edit(find(name_or_path, &shape)?, &[], is_swarm)?.campaign;
+        shape.pattern = Some(read_pattern(setting, patterns.get(1), &plain)?);
+    }
+
+    let Edited { campaign: mut plain, paths } = load(&shape)?;
+    let Some(mut subject) = plain.subject.clone() else { return Ok(plain) };
+    subject.nodes = plain.nodes();
+    let (shape, varied) = ShapeSampler::new(&subject, plain.workload.name(), &paths, seed).sample(shape);
+    match load(&shape) {
+        Ok(Edited { mut campaign, .. }) => {
+            // A parameter may turn the hints off, and the faults may be too brief to cause any.
+            let is_plain = varied.iter().all(VariedSetting::is_default);
+            if !is_plain && campaign.expect.contains_key(HINTS_DRAINED) {
+                campaign.secondary_models.insert(HINTS_DRAINED.to_owned());
+            }
+            Ok(Campaign { varied, ..campaign })
+        }
+        Err(error) if overrides.is_empty() => Err(error),
+        Err(error) => {
+            let reason = error.to_string();
+            let reason = reason.lines().next().unwrap_or_default();
+            plain
+                .warnings
+                .push(format!("this seed has the plain shape, because its own does not suit --set: {reason}"));
+            Ok(plain)
+        }
+    }
+}
+
+/// Returns the number of nodes, if the override sets it. The faults of a standard campaign depend on it.
+fn node_count(setting: &Override) -> Option<u16> {
+    if matches!(setting.key(), "nodes" | "cluster.nodes") { setting.value().parse().ok() } else { None }
+}
+
+fn read_pattern(setting: &Override, again: Option<&Override>, plain: &Campaign) -> Result<FaultPattern, OverrideError> {
+    let invalid = |message: String| OverrideError::Invalid(format!("{}: {message}", setting.option()));
+    if let Some(again) = again {
+        return Err(invalid(format!("`{FAULT_PATTERN}` is also set by {}\nhelp: set each key once", again.option())));
+    }
+    let mut subject = plain.subject.clone().expect("a standard campaign has a subject");
+    subject.nodes = plain.nodes();
+    let patterns = FaultPattern::suitable(&subject, plain.workload.name());
+    let names = Vec::from_iter(patterns.iter().map(ToString::to_string));
+    let position = names.iter().position(|name| name == setting.value());
+    let unknown = || format!("this subject and workload have no such pattern\nallowed: {}", names.join(", "));
+    position.map(|position| patterns[position]).ok_or_else(|| invalid(unknown()))
+}

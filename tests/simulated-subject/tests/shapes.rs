@@ -1,0 +1,98 @@
+//! The shapes of the standard campaign, and the faults and operations that only they have.
+
+use hearsay_engine::exit::Outcome::AsExpected;
+use hearsay_report::CoverageTally;
+use hearsay_simulated_subject::{Bug, Case, DataLoss, Design, Run, Score, Timing};
+
+use crate::cases::{Expect, milliseconds, period_ms, run, run_standard, with_bug};
+
+fn brief(design: Design) -> Case {
+    Case { design, timing: Timing { latency: milliseconds(20), ..Timing::default() }, ..Case::default() }
+}
+
+fn is_violation(run: &Run) -> bool {
+    Score { case: Case::default(), outcome: run.report.outcome, had_effect: true }.is_violation()
+}
+
+#[test]
+fn ten_seeds_catch_the_bugs_that_the_plain_shape_cannot_provoke() {
+    let operated = Design { needs_operator: true, ..Design::default() };
+    let with_leader = Design { has_local_reads: false, ..Design::with_leader() };
+    for (bug, design) in [
+        (Bug::SnapshotIsPartial, with_leader),
+        (Bug::OnlyHintsCarryDeletes, Design::default()),
+        (Bug::LargeValuesNotSynced, with_leader),
+        (Bug::FlushIsNotAtomic, operated),
+    ] {
+        let run = |seed| run_standard(&Case { seed, ..with_bug(bug, brief(design)) }, &[]);
+        assert_eq!(run(1).expect(AsExpected).expect_text("shape: plain").effect, None, "{bug}");
+        assert!((2..=10).map(run).any(|run| is_violation(&run) && run.effect.is_some()), "{bug}");
+    }
+}
+
+#[test]
+fn a_crash_interrupts_a_maintenance_command() {
+    let campaign = "workload: {register: {keys: 4, clients: 4, rate: 40, writes_per_key: 4}}\n\
+        phases: {warmup: 1s, faults: 20s, healed: 1s}\n\
+        faults: {between: 300ms, interruptions: true, kinds: [partition: {shapes: isolate-one, for: 3s},\n  \
+          crash: {nodes: one, for: 1s, at_least: 0, weight: 0}, custom: {name: flush, for: 1s, at_least: 3, weight: 0}]}";
+    let case = brief(Design { needs_operator: true, ..Design::default() });
+    let correct = run(&case, campaign);
+    correct.expect(AsExpected);
+    let faults = &correct.report.faults;
+    let crashes = Vec::from_iter(faults.iter().filter(|fault| fault.name == "crash"));
+    assert_eq!(crashes.len(), 2, "{}", correct.text());
+    for crash in crashes {
+        let command = faults.iter().find(|fault| crash.id == format!("{}-during", fault.id)).unwrap();
+        let delay_ms = period_ms(crash).start - period_ms(command).start;
+        assert!((70..=630).contains(&delay_ms) && crash.nodes == command.nodes, "{}", correct.text());
+    }
+
+    let broken = with_bug(Bug::FlushIsNotAtomic, case);
+    assert!(is_violation(&run(&broken, campaign)));
+    run(&broken, &campaign.replace("interruptions: true, ", "")).expect(AsExpected);
+}
+
+#[test]
+fn revisits_read_old_keys_through_a_node_that_has_just_returned() {
+    let design = Design { survives: Some(DataLoss::Wipe), write_copies: 2, ..Design::default() };
+    let timing = Timing { repair_interval: milliseconds(100), ..Timing::default() };
+    let caught = |percent: u32| {
+        let campaign = format!(
+            "workload: {{register: {{keys: 2, writes_per_key: 3, clients: 6, rate: 60, revisits: {percent}}}}}\n\
+             phases: {{warmup: 3s, faults: 8s, healed: 1s}}\nexpect: {{convergence: any}}\n\
+             faults: {{between: 300ms, kinds: [wipe: {{for: 300ms, weight: 0}}]}}"
+        );
+        run(&Case { design, timing, ..Case::default() }, &campaign).expect(AsExpected);
+        let broken = |seed| Case { seed, design, timing, bug: Some(Bug::ServesWhileJoining), ..Case::default() };
+        (1..=8).filter(|seed| is_violation(&run(&broken(*seed), &campaign))).count()
+    };
+    let with = caught(100);
+    let without = caught(0);
+    assert!(with >= 6 && without <= 2, "{with} with revisits, {without} without");
+}
+
+#[test]
+fn a_batch_lists_the_shapes_that_it_has_tried() {
+    let mut tally = CoverageTally::default();
+    for seed in [1, 2] {
+        let run = run_standard(&Case { seed, ..brief(Design::with_leader()) }, &["fault_pattern=staggered-crashes"]);
+        tally.record(&run.expect(AsExpected).report.coverage);
+    }
+    let text = tally.text("simulated", 2, false);
+    for part in ["Shapes of simulated", "clients: 6 (", "crash+partition (2)", "not tried: ", "value_bytes="] {
+        assert!(text.contains(part), "{text}");
+    }
+}
+
+#[test]
+fn a_report_says_that_hints_can_explain_the_repairs() {
+    let campaign = "workload: {register: {keys: 4, clients: 4, rate: 40, writes_per_key: 4}}\n\
+        phases: {warmup: 1s, faults: 8s, healed: 1s}\n\
+        faults: {between: 300ms, kinds: [partition: {shapes: isolate-one, for: 3s}]}";
+    let reports_hints = Design { needs_operator: true, ..Design::default() };
+    let timing = Timing { latency: milliseconds(100), ..Timing::default() };
+    let text = |design| run(&Case { design, timing, ..Case::default() }, campaign).expect(AsExpected).text();
+    assert!(text(reports_hints).contains("The nodes held hints"));
+    assert!(!text(Design::default()).contains("The nodes held hints"));
+}
