@@ -1,7 +1,7 @@
 # The levels are Cassandra's consistency levels. At `serial` and `local-serial`, a write is a lightweight
 # transaction. Each zone of a campaign is a data center. docs/guides/test-cassandra.md describes the subject.
 #
-# The promises assume the default parameters.
+# The promises assume the default parameters, or the values under `swarm`.
 subject: cassandra
 about: Three Apache Cassandra nodes, each with a replica of every row
 nodes: 3
@@ -27,6 +27,8 @@ parameters:
   ring_delay_ms: 5000
   # Another line for cassandra.yaml.
   setting: ""
+swarm:
+  parameters: {hints: [false], speculative_retry: [ALWAYS, NONE]}
 start: [python3, "{scripts}/cassandra_node.py", start, "{members}"]
 rejoin:
   start: [python3, "{scripts}/cassandra_node.py", join, "{others}", "{predecessor}"]
