@@ -126,6 +126,7 @@ const CAMPAIGNS: &[(&str, &str)] = embed! { "../campaigns/":
     "zone-failover",
     "zones",
     "zookeeper-empty-log",
+    "zookeeper-log-gap",
     "zookeeper-power",
     "zookeeper-unsynced-log",
 };
