@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 /// It does not read the history.
 pub const RESTARTS: &str = "restarts";
 
+/// The name of the model in which no node still stores hints at the end.
+pub const HINTS_DRAINED: &str = "hints-drained";
 /// The name of the model in which a cluster does again, after each fault, what it did in the warm-up.
 pub const RECOVERY: &str = "recovery";
 

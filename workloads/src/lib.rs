@@ -39,7 +39,7 @@ pub use data::{
     DEFINITIONS, DataOperation, DataSpec, DataType, Definition, MaelstromSpec, MaelstromWorkload, neighbours, scramble,
     single_append_steps,
 };
-pub use expectation::{Expectation, LIMITS, RECOVERY, RESTARTS};
+pub use expectation::{Expectation, HINTS_DRAINED, LIMITS, RECOVERY, RESTARTS};
 pub use hearsay_checkers::STALENESS;
 pub use level::{InvalidLevel, LEVELS_ALLOWED, Level, WRITE_LEVELS_ALLOWED, ZoneLevel};
 pub use membership::{MEMBERSHIP, MembershipSpec};

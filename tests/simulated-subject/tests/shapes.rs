@@ -96,3 +96,14 @@ fn a_report_says_that_hints_can_explain_the_repairs() {
     assert!(text(reports_hints).contains("The nodes held hints"));
     assert!(!text(Design::default()).contains("The nodes held hints"));
 }
+
+#[test]
+fn a_fault_does_not_move_to_a_leader_that_the_next_fault_will_stop() {
+    let campaign = "workload: {register: {keys: 2, clients: 3, rate: 20}}\nphases: {warmup: 1s, faults: 30s, healed: 1s}\n\
+        faults: {between: 500ms, max_concurrent: 2, kinds: [crash: {nodes: one, target: leader, for: [2s, 4s]},\n  \
+          power-cut: {nodes: one, for: [200ms, 1s]}]}";
+    for seed in 1..=6 {
+        run(&Case { seed, ..brief(Design { has_local_reads: false, ..Design::with_leader() }) }, campaign)
+            .expect(AsExpected);
+    }
+}

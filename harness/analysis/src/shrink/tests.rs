@@ -7,7 +7,7 @@ use std::time::Duration;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
 use hearsay_engine::report::RunReport;
-use hearsay_plan::{Plan, campaign, make_plan};
+use hearsay_plan::{Plan, SwarmMode, campaign, make_plan, plan_run};
 use hearsay_sim::simulate;
 use hearsay_workloads::Expectation;
 
@@ -159,4 +159,30 @@ fn the_unexpected_or_requested_anomaly_is_chosen() {
     report.problems.push(hearsay_engine::report::Problem::new(hearsay_engine::report::ProblemKind::NodeDied, message));
     let first = choose("a run", &report, &Facts::for_report(&report).unwrap(), &Choice::default()).unwrap();
     assert_eq!(first.to_string(), "a node died: row # is missing");
+}
+
+#[test]
+fn only_the_varied_settings_that_a_failure_needs_remain() {
+    /// A system that fails if it has small buffers.
+    struct SmallBuffers;
+
+    impl Trial for SmallBuffers {
+        fn shows(&self, plan: &Plan, _: &Anomaly) -> Option<Witness> {
+            (plan.subject.as_ref()?.parameters["shared_buffers"] == "1MB").then(Witness::default)
+        }
+    }
+
+    let overrides = ["rate=1".parse().unwrap()];
+    let mut plans = (2..100).map(|seed| plan_run("postgres", &overrides, SwarmMode::Shapes, seed).unwrap().1);
+    let is_changed = |plan: &Plan, name| plan.varied.iter().any(|it| it.name == name && !it.is_default());
+    let names = ["shared_buffers", "max_wal_size", "value_bytes"];
+    let plan = plans.find(|plan| names.iter().all(|name| is_changed(plan, *name))).unwrap();
+
+    let anomaly = stale_read();
+    let mut search = Search::begin(&SmallBuffers, &anomaly, &plan, 1, 1, NO_LIMIT, &|_, _| {}).unwrap();
+    search.restore_defaults();
+    let best = search.best();
+    let parameters = &best.subject.as_ref().unwrap().parameters;
+    assert_eq!([&parameters["shared_buffers"], &parameters["max_wal_size"]], ["1MB", "1GB"]);
+    assert_eq!(best.workload.load().value_bytes, 0);
 }

@@ -20,6 +20,11 @@ pub(super) async fn admit_spares(Context { plan, environment, probe }: Context<'
             for node in unready.into_iter().filter(|node| environment.runs(*node)) {
                 if environment.primitives().reach(node).await.is_ok() {
                     pace.state().unready.remove(&node);
+                    // An interruption excuses only the exit of a node that has yet to join. The node exists, so this
+                    // cannot fail.
+                    if !plan.interruptions.is_empty() {
+                        let _ = environment.primitives().may_end(node, false);
+                    }
                     pace.state().revisits.note_return(node, environment.now());
                 }
             }

@@ -9,6 +9,7 @@ use hearsay_faults::ActiveFaults;
 use hearsay_plan::subject::Purpose;
 use hearsay_plan::{Fault, Plan, separates_nodes};
 use hearsay_support::NS_PER_MS;
+pub(crate) use hearsay_workloads::HINTS_DRAINED;
 use hearsay_workloads::{Expectation, MEMBERSHIP, RECOVERY, Setting, WorkloadSpec};
 
 use super::{NonMembers, all_nodes};
@@ -145,9 +146,6 @@ fn contents(plan: &Plan) -> Contents {
         _ => Contents::Registers,
     }
 }
-
-/// The model that needs the pending work of a subject's nodes.
-pub(crate) const HINTS_DRAINED: &str = "hints-drained";
 
 /// Returns whether a model examines the state after the workload, so that the replicas must be at rest by then.
 pub(crate) fn examines_end(plan: &Plan) -> bool {

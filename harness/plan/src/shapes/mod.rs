@@ -181,7 +181,10 @@ impl<'a> ShapeSampler<'a> {
 
     /// Returns the seed's choice, and records it if there is more than one.
     fn pick<T: Copy + ToString>(&mut self, name: &str, choices: &[T]) -> T {
-        let Some(seed) = self.seed.filter(|_| choices.len() > 1) else { return choices[0] };
+        let Some(seed) = self.seed else { return choices[0] };
+        if choices.len() == 1 {
+            return choices[0];
+        }
         let chosen = choices[choose(seed, name, choices.len())];
         self.varied.push(VariedSetting {
             name: name.to_owned(),

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use hearsay_workloads::{Expectation, Setting};
 
-use crate::campaign::overrides::Override;
+use crate::campaign::overrides::{Override, OverrideError};
 use crate::{Plan, SwarmMode, campaign, make_plan, plain_seed, plan_run};
 
 const SUBJECT: &str = "\
@@ -27,12 +27,12 @@ swarm:
   value_bytes: 8000
 ";
 
-fn try_plan(subject: &str, settings: &[&str], mode: SwarmMode, seed: u64) -> Result<Plan, String> {
+fn try_plan(subject: &str, settings: &[&str], mode: SwarmMode, seed: u64) -> Result<Plan, OverrideError> {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("mine.yaml");
     std::fs::write(&file, subject).unwrap();
     let overrides = Vec::from_iter(settings.iter().map(|setting| setting.parse::<Override>().unwrap()));
-    let (campaign, plan) = plan_run(file.to_str().unwrap(), &overrides, mode, seed).map_err(|it| it.to_string())?;
+    let (campaign, plan) = plan_run(file.to_str().unwrap(), &overrides, mode, seed)?;
     assert_eq!(campaign.warnings, [""; 0], "seed {seed}");
     Ok(plan)
 }
@@ -112,7 +112,7 @@ fn an_override_pins_its_part_of_the_shape() {
         assert!(partitions.all(|planned| planned.duration_ms == 2_000) && has_fault(&plan, "power-cut"));
         assert_eq!(plan.workload.load().settings.get(Setting::Revisits), Some(0));
     }
-    let error = try_plan(SUBJECT, &["fault_pattern=flap"], SwarmMode::Shapes, 2).unwrap_err();
+    let error = try_plan(SUBJECT, &["fault_pattern=flap"], SwarmMode::Shapes, 2).unwrap_err().to_string();
     assert!(error.contains("allowed: mixed, long-isolation"), "{error}");
 }
 
@@ -190,9 +190,23 @@ fn mistakes_in_swarm_are_refused() {
         ("value_bytes: 70000", "use 1 to 65536"),
         ("node: [5]", "did you mean `nodes`?"),
     ] {
-        let error = try_plan(&format!("{SUBJECT}swarm: {{{swarm}}}"), &[], SwarmMode::Shapes, 1).unwrap_err();
+        let error =
+            try_plan(&format!("{SUBJECT}swarm: {{{swarm}}}"), &[], SwarmMode::Shapes, 1).unwrap_err().to_string();
         assert!(error.contains(expected), "{swarm}: {error}");
     }
-    let error = try_plan(&format!("{SUBJECT}{SWARM}secrets: [page]"), &[], SwarmMode::Shapes, 1).unwrap_err();
+    let error =
+        try_plan(&format!("{SUBJECT}{SWARM}secrets: [page]"), &[], SwarmMode::Shapes, 1).unwrap_err().to_string();
     assert!(error.contains("values of the secret `page`"), "{error}");
+}
+
+#[test]
+fn interruptions_that_cannot_happen_are_refused() {
+    for (kinds, expected) in [
+        ("crash: {nodes: one, for: 1s}", "nothing to interrupt"),
+        ("custom: {name: compact, for: 1s}", "no kind of fault that can interrupt"),
+    ] {
+        let settings = ["faults.interruptions=true", &format!("faults.kinds=[{kinds}]")];
+        let error = try_plan(SUBJECT, &settings, SwarmMode::Shapes, 1).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
 }

@@ -36,8 +36,8 @@ impl Store {
     /// Begins and completes the slow syncs that are due.
     pub(super) fn continue_slow_syncs(&mut self) {
         for node in &mut self.nodes {
-            let Some(slow) = node.slow_disk.as_mut().filter(|_| node.disk.has_unsynced()) else { continue };
-            if *slow.due.get_or_insert(self.now + slow.delay) <= self.now {
+            let Some(slow) = &mut node.slow_disk else { continue };
+            if node.disk.has_unsynced() && *slow.due.get_or_insert(self.now + slow.delay) <= self.now {
                 node.disk.sync();
                 slow.due = None;
                 slow.completed += 1;

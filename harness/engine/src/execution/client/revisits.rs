@@ -54,7 +54,10 @@ impl Revisits {
         if let Some(until) = self.returned.get_mut(&node) {
             *until = (*until).min(now + AFTER_FIRST_SUCCESS);
         }
-        let Some(key) = read_key.filter(|_| self.percent > 0) else { return };
+        if self.percent == 0 {
+            return;
+        }
+        let Some(key) = read_key else { return };
         if let Err(position) = reads.keys.binary_search_by(|known| known.as_str().cmp(key)) {
             reads.keys.insert(position, key.to_owned());
         }

@@ -139,8 +139,10 @@ impl Nemesis<'_> {
     fn note_returns(&self, fault: &Fault) {
         let Some(pace) = self.environment.pace() else { return };
         let effects = ActiveFaults::combined([fault]);
-        for node in effects.absent.into_iter().filter(|node| self.plan.serves_clients(*node)) {
-            pace.state().revisits.note_return(node, self.now());
+        for node in effects.absent {
+            if self.plan.serves_clients(node) && self.environment.runs(node) {
+                pace.state().revisits.note_return(node, self.now());
+            }
         }
     }
 
@@ -155,10 +157,22 @@ impl Nemesis<'_> {
         self.gaps.has_found_leader |= leader.is_some();
         self.triggers.leader = leader;
 
-        // Another fault may already have taken the leader out of service.
-        let leader = leader.filter(|leader| *leader == node || !self.probe.active().absent.contains(leader));
+        // Another fault may already have taken the leader out of service, or be about to.
+        let is_free = |leader| !self.probe.active().absent.contains(&leader) && !self.is_next_target(index, leader);
+        let leader = leader.filter(|leader| *leader == node || is_free(*leader));
         self.gaps.leader_misses.extend(leader.is_none().then_some(planned.id.as_str()));
         leader.inspect(|leader| self.exchange(index, node, *leader))
+    }
+
+    /// Returns whether a later fault will stop `node` while the fault at `index` is active. With triggers or waits, the
+    /// overlapping faults move together instead.
+    fn is_next_target(&self, index: usize, node: NodeId) -> bool {
+        if self.triggers.exist || self.plan.is_scenario() || self.fault(index).processes().is_empty() {
+            return false;
+        }
+        let until_ms = self.plan.faults[index].until_ms();
+        let mut later = (index + 1..self.plan.faults.len()).take_while(|it| self.plan.faults[*it].at_ms < until_ms);
+        later.any(|other| self.fault(other).processes().contains(&node))
     }
 
     pub(super) async fn heal(&mut self, index: usize) -> HarnessResult<()> {

@@ -73,10 +73,11 @@ impl Nemesis<'_> {
     /// Returns the node that joins in the fault at `index`, if another fault interrupts that.
     fn interrupted_joiner(&self, index: usize) -> Option<NodeId> {
         let is_interrupted = self.plan.interruptions.values().any(|it| it.of == self.plan.faults[index].id);
-        self.fault(index).ring_change()?.joining_node().filter(|_| is_interrupted)
+        if is_interrupted { self.fault(index).ring_change()?.joining_node() } else { None }
     }
 
-    /// Starts a node again that has given up on an interrupted join, as an operator would.
+    /// Starts a node again that has given up on an interrupted join, as an operator would. Such a node has never been
+    /// ready, because a node that is ready may no longer exit.
     pub(super) async fn restart_interrupted_joiner(&mut self, index: usize) -> HarnessResult<()> {
         let Some(node) = self.interrupted_joiner(index) else { return Ok(()) };
         let primitives = self.environment.primitives();
@@ -85,9 +86,7 @@ impl Nemesis<'_> {
         if has_exited {
             let evidence = &mut Evidence::new(&self.plan.faults[index].id, Step::Heal);
             // The files of an incomplete join would make the node start as if it were a member.
-            if self.environment.pace().is_some_and(|pace| pace.state().unready.contains(&node)) {
-                primitives.empty_disk(evidence, node).await?;
-            }
+            primitives.empty_disk(evidence, node).await?;
             primitives.start(evidence, node).await?;
             if let Some(injected) = self.ledger.injected.get_mut(&index) {
                 injected.say(format!("{node} exited while another node was away, and was started again."));

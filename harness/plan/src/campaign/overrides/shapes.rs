@@ -3,14 +3,14 @@
 //! The plain campaign is loaded first. It shows which keys the overrides set, and the shape leaves those alone. An
 //! invalid override is therefore an error with every seed.
 
+use hearsay_workloads::HINTS_DRAINED;
+
 use super::editor::{Edited, edit};
 use super::{Override, OverrideError};
 use crate::campaign::Campaign;
 use crate::campaign::load::{find, is_standard};
 use crate::shapes::{FAULT_PATTERN, ShapeSampler, VariedSetting};
 use crate::subject::standard::{CampaignShape, FaultPattern};
-
-const HINTS_DRAINED: &str = "hints-drained";
 
 /// Loads a campaign like [`load`](crate::campaign::load()), and applies the overrides. `is_swarm` states
 /// whether plans will be generated with [`make_swarm_plan`](crate::make_swarm_plan).
@@ -57,11 +57,12 @@ fn load_standard(
         shape.pattern = Some(read_pattern(setting, patterns.get(1), &plain)?);
     }
 
-    let Edited { campaign: mut plain, paths } = load(&shape)?;
+    let Edited { campaign: plain, paths } = load(&shape)?;
     let Some(mut subject) = plain.subject.clone() else { return Ok(plain) };
     subject.nodes = plain.nodes();
-    let (shape, varied) = ShapeSampler::new(&subject, plain.workload.name(), &paths, seed).sample(shape);
-    match load(&shape) {
+    let sample = |seed| ShapeSampler::new(&subject, plain.workload.name(), &paths, seed).sample(shape.clone());
+    let (sampled, varied) = sample(seed);
+    match load(&sampled) {
         Ok(Edited { mut campaign, .. }) => {
             // A parameter may turn the hints off, and the faults may be too brief to cause any.
             let is_plain = varied.iter().all(VariedSetting::is_default);
@@ -74,10 +75,12 @@ fn load_standard(
         Err(error) => {
             let reason = error.to_string();
             let reason = reason.lines().next().unwrap_or_default();
-            plain
-                .warnings
-                .push(format!("this seed has the plain shape, because its own does not suit --set: {reason}"));
-            Ok(plain)
+            // Unlike the first load, this one omits what the user's parameters rule out.
+            let (unvaried, _) = sample(None);
+            let mut campaign = load(&unvaried)?.campaign;
+            let warning = format!("this seed has the plain shape, because its own does not suit --set: {reason}");
+            campaign.warnings.push(warning);
+            Ok(campaign)
         }
     }
 }

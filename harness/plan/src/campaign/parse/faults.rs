@@ -11,6 +11,7 @@ use crate::Subject;
 use crate::bounds::FAULTS_MAX;
 use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
+use crate::subject::Purpose;
 use crate::subject::standard::INTERRUPTIONS;
 use crate::targets::{Cluster, count, has_random_zone};
 use hearsay_faults::reading::{DURATION_MAX_MS, Key, Mistake, Node, Place, Reader, Span, Value, show_ms};
@@ -55,7 +56,7 @@ pub(super) fn read_faults(
     let optional = optional.unwrap_or_default();
     let has_interruptions = fields.flag(INTERRUPTIONS, reader)?;
     let schedule = FaultSchedule { between, at_once, spares, at_leader, has_interruptions, kinds, lasting, optional };
-    if let Some(choice) = fields.get(INTERRUPTIONS).filter(|_| has_interruptions) {
+    if has_interruptions && let Some(choice) = fields.get(INTERRUPTIONS) {
         check_interruptions(&schedule, choice, cluster.subject, reader);
     }
     check_spares(&schedule, node, reader);
@@ -139,15 +140,25 @@ pub(super) fn read_faults(
 
 /// Refuses `interruptions` where they have no effect.
 fn check_interruptions(schedule: &FaultSchedule, node: &Node, subject: Option<&Subject>, reader: &mut Reader) {
-    let mut variants = schedule.kinds.iter().flat_map(|kind| &kind.variants);
-    let has_target =
-        variants.any(|it| matches!(it, Variant::Join | Variant::Retire | Variant::Replace | Variant::Custom(..)));
-    if subject.is_none() {
+    let Some(subject) = subject else {
         let error = Mistake::new(node.place, format!("`{INTERRUPTIONS}` needs a subject"));
-        reader.note(error.help("raise `max_concurrent`, which lets faults overlap the changes of Hearsay's own nodes"));
-    } else if !has_target {
+        let help = "raise `max_concurrent`, which lets faults overlap the changes of Hearsay's own nodes";
+        return reader.note(error.help(help));
+    };
+    let variants = || schedule.kinds.iter().flat_map(|kind| &kind.variants);
+    let is_target = |variant: &Variant| match variant {
+        Variant::Custom(name, _) => subject.faults.get(name.as_str()).is_none_or(|it| it.purpose != Purpose::Fault),
+        _ => matches!(variant, Variant::Join | Variant::Retire | Variant::Replace),
+    };
+    let can_interrupt = |it: &Variant| {
+        matches!(it, Variant::Crash(_) | Variant::PowerCut(_) | Variant::Pause(_) | Variant::Partition(_))
+    };
+    if !variants().any(is_target) {
         let error = Mistake::new(node.place, "the campaign has nothing to interrupt");
         reader.note(error.help("add `join`, `retire`, `replace` or a `custom` maintenance command to `kinds`"));
+    } else if !variants().any(can_interrupt) {
+        let error = Mistake::new(node.place, "the campaign has no kind of fault that can interrupt another");
+        reader.note(error.help("add `crash`, `pause` or `partition` to `kinds`"));
     }
 }
 

@@ -73,7 +73,10 @@ impl Faults {
         faults.settings.extend((!lasting.is_empty()).then(|| format!("lasting: [{lasting}]")));
         faults.settings.extend((spares > 0).then(|| format!("spares: {spares}")));
         let has_target = ["join", "retire", "replace", "custom"].iter().any(|kind| faults.has(kind));
-        faults.settings.extend((shape.has_interruptions && has_target).then(|| "interruptions: true".to_owned()));
+        let has_means = ["crash", "power-cut", "pause", "partition"].iter().any(|kind| faults.has(kind));
+        if shape.has_interruptions && has_target && has_means {
+            faults.settings.push("interruptions: true".to_owned());
+        }
         faults
     }
 
