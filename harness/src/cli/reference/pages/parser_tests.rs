@@ -345,7 +345,7 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     std::fs::write(&maelstrom, "subject: nodes\nstart: [node]\nclient: maelstrom\n").unwrap();
     // Unlike a built-in client, a client program supports every workload.
     let program = directory.path().join("program.yaml");
-    std::fs::write(&program, "subject: any\nstart: [node]\nclient: {program: [client]}\nleader: client\nupgrade: {start: [new]}\nfaults: {other: {inject: [a]}, redis: {inject: [b]}}\n").unwrap();
+    std::fs::write(&program, "subject: any\nstart: [node]\nclient: {program: [client]}\nleader: client\nupgrade: {start: [new]}\nfaults: {other: {inject: [a]}, redis: {inject: [b], purpose: maintenance}}\n").unwrap();
 
     // The maximums of `keys` and `clients` let `hot.keys` and `sticky` reach theirs.
     let load = |mix: Value| {
@@ -454,6 +454,8 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     documents.push(changed(&on_subject, with_faults(json!([{"custom": custom}, {"upgrade": upgrade}]), 0)));
     let without_target = json!([{"custom": {"name": "other", "for": "1s"}}, {"upgrade": {"for": "1s"}}]);
     documents.push(changed(&on_subject, with_faults(without_target, 0)));
+    let interruptible = json!([{"custom": {"name": "redis", "for": "1s"}}, {"crash": sized}]);
+    documents.push(changed(&on_subject, with_faults(interruptible, 0)));
     documents.push(changed(&base, json!({"forbidden_logs": ["panic"]})));
 
     for definition in hearsay_workloads::DEFINITIONS.iter().filter(|definition| definition.section.name != "maelstrom")
