@@ -102,6 +102,11 @@ pub(crate) fn check_duplicate_writes(history: &History, options: &CheckOptions, 
     let mut verdict = Verdict::new(&others.checker);
     verdict.assume_one_clock(options);
     let mut verdict = check_linearizability(&objects, false, options, verdict);
+    if verdict.judgement != Judgement::Violated && others.reason().is_some_and(|reason| !reason.is_vacuous()) {
+        let mut undecided = others;
+        undecided.add_evidence(verdict.evidence);
+        return undecided;
+    }
     if verdict.judgement == Judgement::Holds && others.judgement == Judgement::Holds {
         verdict.explanation.extend(others.explanation);
     }

@@ -327,3 +327,28 @@ fn linearizability_of_imported_histories_matches_reference() {
     println!("violated, held, unknown: {seen:?}");
     assert!(soak::is_quick() || seen[0] > 600 && seen[1] > 300, "{seen:?}");
 }
+
+#[test]
+fn a_key_with_repeated_values_does_not_hide_an_undecided_key() {
+    // Each of three reads of `a` needs its own delete. The concurrent writes make the search long.
+    let mut undecided = "p1 d a [0..900]\np2 d a [0..900]\n".to_owned();
+    for value in 100..124 {
+        undecided += &format!("p{value} w a={value} [1..900]\np{} r a={value} [2..900]\n", value + 100);
+    }
+    for value in 1..=3 {
+        let at = value * 100;
+        undecided += &format!("p0 w a={value} [{at}..{}]\np0 r a=null [{}..{}]\n", at + 10, at + 20, at + 30);
+    }
+    let repeated = "p3 w b=1 [0..10]\np3 w b=2 [20..30]\np3 w b=1 [40..50]\np3 r b=1 [60..70]\n";
+
+    let mut options = CheckOptions::default();
+    options.budget.steps_max = 100_000;
+    let check = |text: &str| {
+        let case = hearsay_checkers::dsl::case(text).unwrap();
+        judge(&case, &["linearizable"], &options).unwrap().remove(0).judgement
+    };
+    assert_eq!(check(repeated), Judgement::Holds);
+    assert_eq!(check(&undecided), Judgement::Unknown);
+    assert_eq!(check(&format!("{undecided}{repeated}")), Judgement::Unknown);
+    assert_eq!(check(&format!("{undecided}{}", repeated.replace("r b=1", "r b=2"))), Judgement::Violated);
+}
