@@ -135,7 +135,7 @@ pub struct Plan {
 pub struct Interruption {
     /// The ID of the interrupted fault.
     pub of: String,
-    /// The part of the subject's command that runs before the interruption. Without it, the planned time applies.
+    /// The part of the subject's command that runs before the interruption is due. Without it, the planned time applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after_percent: Option<u8>,
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use hearsay_core::NodeId;
 use hearsay_faults::{Fault, FaultKind, PartitionShape, Variant};
 use hearsay_plan::campaign::Campaign;
+use hearsay_plan::subject::Purpose;
 use hearsay_plan::{PacketChoice, Subject};
 use hearsay_workloads::stream;
 
@@ -23,6 +24,8 @@ pub(super) struct Entry {
     name: String,
     targets: Vec<NodeId>,
     sample: Fault,
+    /// Whether the entry is a maintenance or repair command.
+    is_command: bool,
 }
 
 pub(super) struct Allowed {
@@ -39,6 +42,7 @@ pub(super) struct Allowed {
 impl Allowed {
     pub(super) fn of(campaign: &Campaign) -> Allowed {
         let nodes = campaign.cluster.members.clone();
+        let subject = campaign.subject.as_ref();
         let mut entries = Vec::new();
         for kind in campaign.faults.iter().flat_map(|schedule| &schedule.kinds) {
             // A crash is a power cut in which all unsynced data happens to survive.
@@ -59,13 +63,14 @@ impl Allowed {
                         PacketChoice::Filter(filter) => format!("partition {filter}"),
                         _ => sample.custom_name().unwrap_or(sample.kind()).to_owned(),
                     };
-                    entries.push(Entry { kind: kind.clone(), variant, name, targets, sample });
+                    let purpose = subject.zip(sample.custom_name()).map(|(subject, name)| subject.purpose_of(name));
+                    let is_command = purpose.is_some_and(|purpose| purpose != Purpose::Fault);
+                    entries.push(Entry { kind: kind.clone(), variant, name, targets, sample, is_command });
                 }
             }
         }
         entries.retain(|entry| entry.variant != Variant::Partition(PartitionShape::Clients));
 
-        let subject = campaign.subject.as_ref();
         let schedule = campaign.faults.as_ref();
         Allowed {
             has_leader: nodes.len() > 1 && subject.is_some_and(Subject::can_name_leader),
@@ -83,8 +88,17 @@ impl Allowed {
         available.filter(|action| self.named(action.name()).next().is_some()).collect()
     }
 
-    /// Returns the names of the faults whose recovery is a route.
-    pub(super) fn provoking_faults(&self) -> BTreeSet<&str> {
+    /// Returns the routes that the campaign's own faults and commands provide.
+    pub(super) fn routes(&self) -> Vec<Route> {
+        let route = |name: &str| match self.named(name).any(|entry| entry.is_command) {
+            true => Route::During(name.to_owned()),
+            false => Route::After(name.to_owned()),
+        };
+        self.provoking_faults().into_iter().map(route).collect()
+    }
+
+    /// Returns the names of the faults that provide a route.
+    fn provoking_faults(&self) -> BTreeSet<&str> {
         let is_usable = |entry: &&Entry| {
             matches!(entry.sample.kind(), "crash" | "power-cut" | "pause" | "partition" | "leave" | "custom")
                 && entry.sample.empties().is_empty()
@@ -119,7 +133,7 @@ impl Allowed {
 
         nodes.retain(|&node| match &episode.route {
             Route::Steady | Route::Aftermath(_) => true,
-            Route::After(name) => allows(name, node),
+            Route::After(name) | Route::During(name) => allows(name, node),
             _ => allows(Action::Crash.name(), node),
         });
         nodes.retain(|&node| episode.action.is_none_or(|action| allows(action.name(), node)));
@@ -170,7 +184,7 @@ impl Allowed {
         let count = self.nodes.len();
         let targets = self.targets(episode).len();
         let has_route = match &episode.route {
-            Route::Steady | Route::Restart | Route::After(_) => true,
+            Route::Steady | Route::Restart | Route::After(_) | Route::During(_) => true,
             Route::RestartAll => count > 1 && self.down_max() == count,
             Route::Failover => self.has_leader && targets == count,
             Route::CatchUp(_) => count > 1,

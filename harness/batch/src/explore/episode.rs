@@ -97,6 +97,8 @@ pub(super) enum Route {
     CatchUp(u64),
     /// The campaign's fault of this name is healed. It affected the leader, if there is one.
     After(String),
+    /// The maintenance or repair command of this name runs.
+    During(String),
     /// A node restarts after the fault of this episode.
     Aftermath(Box<Episode>),
 }
@@ -110,6 +112,7 @@ impl fmt::Display for Route {
             Route::Failover => f.write_str("a failover"),
             Route::CatchUp(_) => f.write_str("the return of a lagging node"),
             Route::After(name) => write!(f, "the recovery from `{name}`"),
+            Route::During(name) => write!(f, "the command `{name}`"),
             Route::Aftermath(earlier) => write!(f, "the recovery from {earlier}"),
         }
     }

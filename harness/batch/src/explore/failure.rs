@@ -36,13 +36,14 @@ pub(super) struct Played {
     pub(super) node: Option<NodeId>,
     pub(super) has_struck: bool,
     pub(super) is_unfired: bool,
-    /// Whether all of its faults took effect.
+    /// Whether all of its faults took effect. A command that it interrupts may fail.
     pub(super) is_complete: bool,
 }
 
 /// Returns the episodes that a run began.
 pub(super) fn played(script: &Script, report: &RunReport, facts: &Facts) -> Vec<Played> {
     let of = |index: usize| report.faults.iter().find(|fault| fault.id == script.plan.faults[index].id);
+    let is_interrupted = |fault: &FaultReport| script.plan.interruptions.values().any(|it| it.of == fault.id);
     let load = report.phases.iter().rfind(|phase| ["faults", "healed"].contains(&phase.name.as_str()));
     let mut until_ms = load.map_or(0, |phase| phase.to / NS_PER_MS);
 
@@ -65,7 +66,7 @@ pub(super) fn played(script: &Script, report: &RunReport, facts: &Facts) -> Vec<
                 .filter(|nodes| nodes.len() == 1)
                 .map(|nodes| nodes[0]),
             is_unfired,
-            is_complete: faults.clone().all(|fault| fault.is_some_and(|fault| fault.bit)),
+            is_complete: faults.clone().all(|fault| fault.is_some_and(|fault| fault.bit || is_interrupted(fault))),
         });
         until_ms = from_ms;
     }

@@ -62,7 +62,11 @@ fn location(episode: &Episode) -> String {
 
     // The files of one update usually differ only in their extensions.
     let stem = Path::new(file.path.trim_end_matches(".tmp")).with_extension("");
-    let situation = if episode.route == Route::Steady { "" } else { " during recovery" };
+    let situation = match episode.route {
+        Route::Steady => "",
+        Route::During(_) => " during maintenance",
+        _ => " during recovery",
+    };
     format!("a fault at `{}`{situation}", stem.display())
 }
 

@@ -66,7 +66,11 @@ impl Sites {
             None => self.surveys.push((route.clone(), 1)),
         }
 
-        let time_ms = if *route == Route::Failover { played.fault_ms.clone() } else { recovery_ms(played) };
+        let time_ms = match route {
+            Route::Failover => played.fault_ms.clone(),
+            Route::During(_) => played.fault_ms.start..recovery_ms(played).end,
+            _ => recovery_ms(played),
+        };
         if *route == Route::Failover {
             let change = Observation { counts: BTreeMap::new(), delay_ms: time_ms.end - time_ms.start };
             self.add(&Event::LeaderChange, route, true, &change);
@@ -91,7 +95,8 @@ impl Sites {
     fn learn_aftermath(&mut self, sightings: &Sightings, played: &Played, action: Action) {
         let episode = &played.episode;
         let Some(origin) = self.index_of(episode) else { return };
-        if !action.kills() || episode.on_peer || matches!(episode.route, Route::Aftermath(_)) {
+        // An interruption is healed while its command runs, before another trigger can be armed.
+        if !action.kills() || episode.on_peer || matches!(episode.route, Route::Aftermath(_) | Route::During(_)) {
             return;
         }
 

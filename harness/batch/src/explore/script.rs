@@ -15,7 +15,7 @@ use std::ops::{Range, RangeInclusive};
 use hearsay_core::NodeId;
 use hearsay_faults::{Endpoint, Fault, PartitionShape, Step, Target, Trigger};
 use hearsay_plan::campaign::Campaign;
-use hearsay_plan::{Plan, PlannedFault, Wait, make_plan};
+use hearsay_plan::{Interruption, Plan, PlannedFault, Wait, make_plan};
 use hearsay_workloads::{Expectation, OPERATIONS_MAX, RECOVERY, RESTARTS, stream};
 use rand::seq::SliceRandom;
 use rand::{Rng, RngExt};
@@ -116,6 +116,8 @@ struct Draft {
     at_leader: bool,
     trigger: Option<Trigger>,
     waits: Vec<Step>,
+    /// Whether the fault is injected while the command of the previous fault runs.
+    is_interruption: bool,
 }
 
 impl Draft {
@@ -126,6 +128,10 @@ impl Draft {
     fn add_to(self, plan: &mut Plan) {
         let id = format!("f{}", plan.faults.len() + 1);
         plan.leader_faults.extend(self.at_leader.then(|| id.clone()));
+        if self.is_interruption {
+            let of = format!("f{}", plan.faults.len());
+            plan.interruptions.insert(id.clone(), Interruption { of, after_percent: Some(0) });
+        }
         plan.triggers.extend(self.trigger.map(|trigger| (id.clone(), trigger)));
         plan.waits.extend(self.waits.into_iter().map(|step| Wait::new(id.clone(), step, PROGRESS_WITHIN_MS)));
 
@@ -174,7 +180,9 @@ impl Writer<'_> {
         }
 
         let last = self.faults[first..].iter_mut().max_by_key(|draft| draft.time_ms.end);
-        last.expect("an episode has a fault").waits.push(Step::Heal);
+        let last = last.expect("an episode has a fault");
+        last.waits.push(Step::Heal);
+        self.now_ms = self.now_ms.max(last.time_ms.end);
         self.now_ms += self.allowed.gap_ms().max(if episode.action.is_none() { OBSERVED_MS } else { 0 });
         Scene { episode: episode.clone(), faults: first..self.faults.len(), main }
     }
@@ -233,6 +241,11 @@ impl Writer<'_> {
                 self.add(fault, *duration_ms.end()).at_leader = at_leader;
                 self.now_ms += duration_ms.end();
             }
+            Route::During(name) => {
+                let (command, duration_ms) = self.sample(name, disturbed, rng);
+                self.add(command, DOWN_MS.max(*duration_ms.start()));
+                self.now_ms += 1;
+            }
             Route::Aftermath(earlier) => self.strike(earlier, cast, rng),
         }
         let Some(action) = episode.action else { return };
@@ -255,7 +268,9 @@ impl Writer<'_> {
         };
 
         let trigger = episode.aim.clone().map(|aim| Trigger::new(aim.event, watched, aim.occurrence, aim.within_ms));
-        self.add(fault, duration_ms).trigger = trigger;
+        let draft = self.add(fault, duration_ms);
+        draft.trigger = trigger;
+        draft.is_interruption = matches!(episode.route, Route::During(_));
         self.now_ms += duration_ms;
     }
 
@@ -272,7 +287,14 @@ impl Writer<'_> {
 
     fn add(&mut self, fault: Fault, duration_ms: u64) -> &mut Draft {
         let time_ms = self.now_ms..self.now_ms + duration_ms;
-        self.faults.push(Draft { fault, time_ms, at_leader: false, trigger: None, waits: Vec::new() });
+        self.faults.push(Draft {
+            fault,
+            time_ms,
+            at_leader: false,
+            trigger: None,
+            waits: Vec::new(),
+            is_interruption: false,
+        });
         self.faults.last_mut().expect("a fault was just added")
     }
 

@@ -263,7 +263,7 @@ impl Search {
         let routes = match self.counts.surveys % (FIRST_SURVEYS + 1) {
             0 => vec![Route::Restart, Route::RestartAll, Route::Restart, Route::RestartAll],
             1 => vec![Route::Restart, Route::CatchUp(CATCH_UP_MS[0]), Route::Failover],
-            2 => self.allowed.provoking_faults().into_iter().map(|name| Route::After(name.to_owned())).collect(),
+            2 => self.allowed.routes(),
             _ => {
                 // Rare work, such as a compaction, needs as much time as the campaign's own runs have.
                 warmup_ms = self.campaign.phases.faults_ms.min(remaining_ms / 4).max(STEADY_MS);

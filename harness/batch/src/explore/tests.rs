@@ -27,8 +27,12 @@ const EVERYTHING: &str = "max_concurrent: 2, kinds: [crash: {nodes: all, for: 1s
     full-disk: {nodes: one, for: 1s}, failing-disk: {nodes: one, for: 1s}, pause: {nodes: one, for: 1s}]";
 
 fn campaign(nodes: u16, faults: &str) -> Campaign {
+    campaign_of("etcd", nodes, faults)
+}
+
+fn campaign_of(subject: &str, nodes: u16, faults: &str) -> Campaign {
     let text = format!(
-        "campaign: test\nsubject: etcd\ncluster: {{nodes: {nodes}}}\nphases: {{warmup: 1s, faults: 60s}}\n\
+        "campaign: test\nsubject: {subject}\ncluster: {{nodes: {nodes}}}\nphases: {{warmup: 1s, faults: 60s}}\n\
          workload: {{register: {{keys: 1, clients: 1, rate: 1}}}}\nfaults: {{between: 2s, {faults}}}\n"
     );
     campaign::parse("test.yaml", &text).unwrap_or_else(|errors| panic!("{errors}"))
@@ -47,7 +51,7 @@ fn crash_at(path: &str) -> Episode {
 fn all_plans(campaign: &Campaign) -> Vec<(Episode, Plan)> {
     let allowed = Allowed::of(campaign);
     let mut routes = vec![Route::Steady, Route::Restart, Route::RestartAll, Route::CatchUp(500)];
-    routes.extend(allowed.provoking_faults().into_iter().map(|name| Route::After(name.to_owned())));
+    routes.extend(allowed.routes());
     let aftermath = |route| Route::Aftermath(Box::new(Episode { route, exposure: Exposure::None, ..crash_at("wal") }));
 
     let mut approaches: Vec<_> =
@@ -86,6 +90,22 @@ fn every_episode_gives_a_valid_plan_within_the_limits_of_its_campaign() {
         for (episode, plan) in plans {
             assert_eq!(plan.validate(), [""; 0], "{nodes} nodes: {episode}");
             assert!(plan.faults.iter().all(|it| down_at(&plan, it.at_ms).len() <= down_max), "{faults}: {episode}");
+        }
+    }
+}
+
+#[test]
+fn a_fault_interrupts_a_maintenance_command() {
+    let campaign =
+        campaign_of("cassandra", 3, &EVERYTHING.replace("kinds: [", "kinds: [custom: {name: compact, for: 1s}, "));
+    let mut plans = all_plans(&campaign);
+    plans.retain(|(episode, _)| matches!(episode.route, Route::During(_)) && episode.action.is_some());
+    assert!(plans.iter().any(|(episode, _)| episode.on_peer));
+
+    for (episode, plan) in plans {
+        assert_eq!(plan.validate(), [""; 0], "{episode}");
+        for (command, (fault, _)) in plan.faults.iter().step_by(2).zip(plan.triggered_faults()) {
+            assert!(command.fault.custom_name().is_some() && plan.is_interruption(fault, command), "{episode}");
         }
     }
 }

@@ -79,3 +79,36 @@ fn the_search_finds_a_crash_between_two_operations() {
     let replay = Vec::from_iter(finding["replay"].as_str().unwrap().split(' ').skip(1));
     place.run(&replay).expect_code(1).expect_output("fatal: epoch is empty");
 }
+
+#[test]
+fn the_search_finds_a_crash_during_a_maintenance_command() {
+    require!(python, fuse);
+    reserve(Load::Medium);
+
+    let place = workspace("crash: {nodes: one, for: 100ms}, custom: {name: rewrite, for: 200ms}");
+    // The node rewrites its file on request, and cannot start if the file is empty.
+    place.file(
+        "start.sh",
+        r#"
+if [ -e $2/table ] && [ ! -s $2/table ]; then echo "fatal: table is empty"; kill -ABRT $$; fi
+python3 -c '
+import socket, sys
+server = socket.create_server((sys.argv[1], 7001))
+for _ in range(1000):
+    with server.accept()[0], open(sys.argv[2] + "/table", "w") as table:
+        table.write("rows")
+' $1 $2 &
+exec python3 node.py $1 $2
+"#,
+    );
+    place.file("rewrite.py", "import socket, sys\nsocket.create_connection((sys.argv[1], 7001), 5).recv(1)\n");
+    let subject = fs::read_to_string(place.path().join("subject.yaml")).unwrap();
+    let faults = "faults: {rewrite: {inject: [python3, rewrite.py, '{address}'], purpose: maintenance}}\n";
+    place.file("subject.yaml", &(subject + faults));
+
+    let output = place.run(&["explore", "campaign.yaml", "--for", "4m", "--stop-after", "1", "--seed", "1", "--json"]);
+    let summary: Value = serde_json::from_str(&output.expect_code(1).stdout).unwrap();
+    let sentence = summary["findings"][0]["sentence"].as_str().unwrap();
+    assert!(sentence.starts_with("n1 does not start after a crash"), "{summary:#}");
+    assert!(sentence.ends_with("`table` during the command `rewrite`"), "{summary:#}");
+}

@@ -74,11 +74,12 @@ impl Nemesis<'_> {
         }
     }
 
-    /// Returns whether the command of a maintenance fault has succeeded, or must succeed after the workload.
+    /// Returns whether the command of a maintenance fault has worked, or must succeed after the workload.
     pub(super) fn is_maintenance_tested(&self, index: usize) -> bool {
         let name = self.fault(index).title();
         let runs_at_end = self.plan.purpose_of(self.fault(index)) == Purpose::Repair && examines_end(self.plan);
-        runs_at_end || self.ledger.reports.values().any(|report| report.bit && report.name == name)
+        let has_succeeded = self.ledger.reports.values().any(|report| report.bit && report.name == name);
+        runs_at_end || has_succeeded || self.was_interrupted_at_trigger(index)
     }
 
     /// Reports the faults that were meant for the leader and affected a random node instead.

@@ -10,7 +10,8 @@ use hearsay_core::NodeId;
 use hearsay_faults::{Evidence, HarnessResult, Step};
 use hearsay_support::NS_PER_MS;
 
-use super::Nemesis;
+use super::{Nemesis, PlannedStep};
+use crate::schedule::FaultStep;
 
 /// The assumed duration of a command that has never succeeded.
 const UNMEASURED: u64 = 500 * NS_PER_MS;
@@ -42,6 +43,9 @@ impl Nemesis<'_> {
             return Ok(evidence);
         };
 
+        // The command starts only when it is polled, so the trigger sees all of it.
+        self.arm_next(&[PlannedStep { at_ms: plan.faults[other].at_ms, step: FaultStep::Inject, index: other }])
+            .await?;
         let duration = self.interruptions.durations.get(&fault.title()).copied().unwrap_or(UNMEASURED);
         let interruption = Box::pin(self.interrupt(other, began + duration * u64::from(percent) / 100));
         let (evidence, interrupted) = join(injection, interruption).await;
@@ -51,10 +55,19 @@ impl Nemesis<'_> {
     async fn interrupt(&mut self, index: usize, due: u64) -> HarnessResult<()> {
         if self.pass_time_until(due).await {
             self.inject(index).await?;
+        }
+        self.disarm();
+        if self.ledger.injected.contains_key(&index) {
             self.pass_time_until(self.now() + self.plan.faults[index].duration_ms * NS_PER_MS).await;
             self.heal(index).await?;
         }
         Ok(())
+    }
+
+    /// Returns whether the commands of a fault have reached the trigger of their interruption, which shows that they work.
+    pub(super) fn was_interrupted_at_trigger(&self, index: usize) -> bool {
+        let faults = &self.plan.faults;
+        self.triggers.fired.keys().any(|fired| self.plan.is_interruption(&faults[*fired], &faults[index]))
     }
 
     /// Returns the index of the fault that has yet to interrupt the commands of a fault, and its delay in percent.

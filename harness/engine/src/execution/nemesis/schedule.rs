@@ -32,12 +32,12 @@ impl Nemesis<'_> {
             if !self.make_backups(at_ms).await? {
                 return Ok(ScheduleEnd::Interrupted);
             }
-            if step == FaultStep::Inject && self.is_too_late(index) {
+            // An interruption has already run with its command.
+            let has_run = step == FaultStep::Inject && self.ledger.reports.contains_key(&index);
+            if step == FaultStep::Inject && !has_run && self.is_too_late(index) {
                 self.disarm();
                 self.skip_for(index, Obstacle::Late)?;
             }
-            // An interruption has already run with its command.
-            let has_run = step == FaultStep::Inject && self.ledger.reports.contains_key(&index);
             if has_run || self.ledger.obstacles.contains_key(&index) {
                 continue;
             }
