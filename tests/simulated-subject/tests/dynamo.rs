@@ -139,6 +139,15 @@ fn hints_must_have_existed_and_must_be_gone() {
 }
 
 #[test]
+fn hints_that_are_gone_do_not_count_as_delivered_while_the_replicas_differ() {
+    let case = Case { timing: Timing { latency: milliseconds(100), ..Timing::default() }, ..operated() };
+    let campaign = format!("{DELETES}\n{PARTITIONS}\nexpect: {{hints-drained: holds, convergence: any}}");
+    let campaign = campaign.replace("converge_within: 5s", "converge_within: 20s");
+    run(&case, &campaign).expect(AsExpected);
+    run(&with_bug(Bug::RepairSkipsTombstones, case), &campaign).expect(Unknown).expect_text("discarded their hints");
+}
+
+#[test]
 fn a_repair_that_never_succeeds_is_no_violation_of_convergence() {
     let campaign = format!(
         "{DELETES}\nphases: {{warmup: 1s, faults: 8s, healed: 1s, converge_within: 5s}}\nexpect: {{convergence: holds}}\n\

@@ -1,13 +1,18 @@
 //! Checks `hints-drained` on the pending work that a subject's nodes have reported.
 
-use hearsay_checkers::{Case, CheckOptions, FinalNode, FinalState, Reason, Verdict, judge};
-use hearsay_plan::members_at_end;
+use hearsay_checkers::gossip::CONVERGENCE;
+use hearsay_checkers::{Case, CheckOptions, FinalNode, FinalState, Judgement, Reason, Verdict, judge};
+use hearsay_plan::{Plan, members_at_end};
 
+use super::polls;
 use crate::judgment::Run;
 use crate::record::final_reads_from;
-use crate::schedule::HINTS_DRAINED;
+use crate::schedule::{HINTS_DRAINED, may_stop_nodes};
 
 const NO_HINT: &str = "No poll found a hint, so hinted handoff was not tested. Write while a replica is down, and keep it down for longer.";
+
+const MAYBE_DISCARDED: &str = "No hint is left and no node was stopped, but the replicas still differ. The nodes may have \
+    discarded their hints instead of delivering them.";
 
 /// Returns the verdict, unless the model or the run is of another kind.
 pub(super) fn check(run: &Run<'_>, model: &str) -> Option<Verdict> {
@@ -41,5 +46,18 @@ pub(super) fn check(run: &Run<'_>, model: &str) -> Option<Verdict> {
         }
     });
     let final_state = Some(FinalState { nodes: nodes.collect(), ..FinalState::default() });
-    judge(&Case { final_state, ..Case::default() }, &[model], &CheckOptions::default()).ok()?.pop()
+    let verdict = judge(&Case { final_state, ..Case::default() }, &[model], &CheckOptions::default()).ok()?.pop()?;
+    if verdict.judgement == Judgement::Holds && lacks_hinted_writes(run, plan) {
+        return Some(Verdict::new(model).unknown(Reason::NotObserved, MAYBE_DISCARDED));
+    }
+    Some(verdict)
+}
+
+/// Returns whether the replicas differ at the end, although no fault can have destroyed a hint.
+fn lacks_hinted_writes(run: &Run<'_>, plan: &Plan) -> bool {
+    if plan.faults.iter().any(|planned| may_stop_nodes(plan, &planned.fault)) {
+        return false;
+    }
+    let convergence = polls::check(run, CONVERGENCE, run.semantics());
+    convergence.is_some_and(|verdict| verdict.kinds.iter().any(|found| found.kind == "replicas-differ"))
 }

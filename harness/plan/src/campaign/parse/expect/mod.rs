@@ -6,9 +6,10 @@ mod scenario;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_core::ClusterConfig;
 use hearsay_faults::reading::{Fields, Mistake, Node, Reader, Value, join};
-use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, RECOVERY, RESTARTS, STALENESS, WorkloadSpec};
+use hearsay_workloads::{ASSERTIONS, COMMAND, Expectation, HINTS_DRAINED, RECOVERY, RESTARTS, STALENESS, WorkloadSpec};
 
 use self::scenario::scenario_promises;
 use super::subject::{requires_own_node, subject_expectations};
@@ -176,6 +177,12 @@ fn with_defaults(context: &Context<'_>, workload: &WorkloadSpec, mut all: Verdic
         all.insert(RECOVERY.to_owned(), Expectation::Any);
     }
     all.extend(named.clone());
+    // Only the replicas show whether the hints that are gone were delivered.
+    let can_compare =
+        matches!(workload, WorkloadSpec::Register(_)) && context.subject.is_some_and(Subject::has_local_reads);
+    if can_compare && all.get(HINTS_DRAINED) == Some(&Expectation::Holds) {
+        all.entry(CONVERGENCE.to_owned()).or_insert(Expectation::Any);
+    }
     Expectations { all, named, is_derived: false, exemptions: Exemptions::new(), secondary }
 }
 
