@@ -260,7 +260,9 @@ def workload(rng: random.Random, name: str) -> Section:
         return {"interval": "1s"}
     if name in GOSSIP_WORKLOADS:
         return {"clients": 4, "rate": 8}
-    return {"keys": rng.choice([5, 20]), "clients": 8, "rate": 60, "read_level": rng.choice(LEVELS), "write_level": rng.choice(LEVELS)}
+    levels = {"read_level": rng.choice(LEVELS), "write_level": rng.choice(LEVELS)}
+    revisits = vary(rng, {"revisits": [50, 100]}) if name in ("register", "set", "counter") else {}
+    return {"keys": rng.choice([5, 20]), "clients": 8, "rate": 60, **levels, **revisits}
 
 
 def faults(rng: random.Random, workload_name: str) -> Section:
