@@ -53,6 +53,8 @@ pub struct Timing {
     pub transfer: Duration,
     /// The start and the end of a period in which n2 refuses its clients, as a node does that has lost a link.
     pub refusal: Option<(Duration, Duration)>,
+    /// The start and the end of a period after its restart in which a node is missing from the views of its peers.
+    pub stale_suspicion: Option<(Duration, Duration)>,
 }
 
 /// The behavior of a machine. The default is a machine that does everything correctly and at once.
@@ -92,6 +94,7 @@ impl Default for Timing {
             hint_life: None,
             transfer: Duration::ZERO,
             refusal: None,
+            stale_suspicion: None,
         }
     }
 }
@@ -138,6 +141,7 @@ impl Case {
             transfer: Duration::ZERO,
             hint_life: None,
             refusal: None,
+            stale_suspicion: None,
         };
         let keys = spread(random, 10..10_000) as u32;
         let stalls = Stalls { interval: milliseconds(random, 5_000..60_000), length: milliseconds(random, 10..10_000) };

@@ -132,3 +132,37 @@ fn stalls_of_the_machine_hide_no_flapping_view() {
     let run = case.run(&case.standard_plan(&[]).unwrap()).unwrap();
     assert_ne!(run.report.outcome, AsExpected, "{}", run.text());
 }
+
+/// Returns a run in which a restarted node is missing from all views for `missing_ms`, a second after they had it again.
+fn run_with_stale_suspicion(seed: u64, missing_ms: u64) -> Run {
+    let campaign = "workload: {membership: {}}\nphases: {warmup: 2s, faults: 3s, healed: 20s}\n\
+        faults: {between: 1s, kinds: [crash: {nodes: one, for: 1s, weight: 0}]}";
+    let stale_suspicion = Some((milliseconds(2_000), milliseconds(2_000 + missing_ms)));
+    let timing = Timing { stale_suspicion, ..Timing::default() };
+    run(&Case { seed, design: Design::with_views(3), timing, ..Case::default() }, campaign)
+}
+
+#[test]
+fn a_recovery_ends_only_when_the_views_stay_correct() {
+    let relapsed = run_with_stale_suspicion(1, 12_000);
+    relapsed.expect(AsExpected).expect_text("while some views were wrong");
+    let views = relapsed.report.recoveries[0].views.unwrap();
+    assert!(views.reached && (13_000..15_500).contains(&views.ms), "{}", relapsed.text());
+
+    let brief = run_with_stale_suspicion(1, 500);
+    assert!(brief.expect(AsExpected).report.recoveries[0].views.unwrap().ms < 1_500, "{}", brief.text());
+}
+
+#[test]
+fn a_batch_points_out_a_slow_recovery() {
+    let mut tally = hearsay_report::CoverageTally::default();
+    for seed in 1..=5 {
+        tally.record(&run_with_stale_suspicion(seed, 0).report);
+    }
+    assert!(!tally.text("views", 5, false).contains("slow recoveries"));
+
+    tally.record(&run_with_stale_suspicion(6, 12_000).report);
+    let text = tally.text("views", 6, false);
+    assert!(text.contains("Unusually slow recoveries of views\n  equal views after crash: 14"), "{text}");
+    assert!(text.contains("for f1 of seed 6, usually"), "{text}");
+}

@@ -77,7 +77,7 @@ fn a_batch_lists_the_shapes_that_it_has_tried() {
     let mut tally = CoverageTally::default();
     for seed in [1, 2] {
         let run = run_standard(&Case { seed, ..brief(Design::with_leader()) }, &["fault_pattern=staggered-crashes"]);
-        tally.record(&run.expect(AsExpected).report.coverage);
+        tally.record(&run.expect(AsExpected).report);
     }
     let text = tally.text("simulated", 2, false);
     for part in ["Shapes of simulated", "clients: 6 (", "crash+partition (2)", "not tried: ", "value_bytes="] {

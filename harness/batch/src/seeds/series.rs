@@ -222,7 +222,7 @@ impl Series {
             JobResult::Crashed(reason) => run.why = format!("\n    {reason}"),
             JobResult::Reported(report, _) => {
                 self.summary.interrupted |= report.interrupted;
-                self.summary.coverage.record(&report.coverage);
+                self.summary.coverage.record(&report);
                 matches_stop_on =
                     record_findings(&mut self.summary.findings, &report, self.seed_loop.stop_on.as_deref());
                 run.outcome = report.outcome;

@@ -249,7 +249,7 @@ impl Totals {
             self.events += simulation.events;
             self.virtual_ns += u128::from(simulation.virtual_ns);
         }
-        self.coverage.record(&report.coverage);
+        self.coverage.record(report);
         for (name, count) in &report.marks {
             *self.marks.entry(name.clone()).or_default() += count;
         }

@@ -34,7 +34,7 @@ pub struct RecoveryTimes {
     /// The time until the clients were served as in the warm-up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<Elapsed>,
-    /// The time until every view listed exactly the members.
+    /// The time until every view listed exactly the members, and kept doing so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub views: Option<Elapsed>,
     /// The time until the differences between the replicas that the fault had left were gone.
@@ -47,12 +47,17 @@ impl RecoveryTimes {
     pub fn agreement(&self) -> Option<Elapsed> {
         self.views.or(self.convergence)
     }
+
+    /// Returns the observed times, each with the name of its state.
+    pub fn by_state(&self) -> impl Iterator<Item = (&'static str, Elapsed)> {
+        let times = [("service", self.service), ("equal views", self.views), ("convergence", self.convergence)];
+        times.into_iter().filter_map(|(state, time)| Some((state, time?)))
+    }
 }
 
 impl std::fmt::Display for RecoveryTimes {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let times = [("service", self.service), ("equal views", self.views), ("convergence", self.convergence)];
-        let clauses = times.into_iter().filter_map(|(state, time)| Some(format!("{state} after {}", time?)));
+        let clauses = self.by_state().map(|(state, time)| format!("{state} after {time}"));
         f.write_str(&Vec::from_iter(clauses).join(", "))
     }
 }

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_engine::{Coverage, describe_opportunities};
+use hearsay_engine::{RunReport, describe_opportunities};
 use serde::{Deserialize, Serialize};
 
+use super::recoveries::RecoveryTally;
 use super::shapes::ShapeTally;
 use crate::counted;
 use crate::text::OPPORTUNITIES_HEADING;
 
-/// The sum of the [`Coverage`] of some runs. It does not depend on their order.
+/// The sum of the [coverage](hearsay_engine::Coverage) and the recovery times of some runs. It does not depend on their order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CoverageTally {
     /// For each model, the number of opportunities for each kind of failure.
@@ -18,6 +19,8 @@ pub struct CoverageTally {
     untested: BTreeMap<String, Untested>,
     #[serde(default, skip_serializing_if = "ShapeTally::is_empty")]
     shapes: ShapeTally,
+    #[serde(default, skip_serializing_if = "RecoveryTally::is_empty")]
+    recoveries: RecoveryTally,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,11 +31,13 @@ struct Untested {
 
 impl CoverageTally {
     /// Counts a run.
-    pub fn record(&mut self, coverage: &Coverage) {
+    pub fn record(&mut self, report: &RunReport) {
+        let coverage = &report.coverage;
         for covered in coverage.models.iter().filter(|covered| !covered.opportunities.is_empty()) {
             self.add_opportunities(&covered.model, &covered.opportunities);
         }
         self.shapes.record(coverage);
+        self.recoveries.record(report);
         for (title, gap) in coverage.gaps() {
             self.add_untested(title, 1, &gap.explanation);
         }
@@ -43,6 +48,7 @@ impl CoverageTally {
             self.add_opportunities(model, counts);
         }
         self.shapes.add(&other.shapes);
+        self.recoveries.add(&other.recoveries);
         for (title, part) in &other.untested {
             self.add_untested(title.clone(), part.runs, &part.explanation);
         }
@@ -64,7 +70,7 @@ impl CoverageTally {
         }
     }
 
-    /// Returns whether there is nothing to report.
+    /// Returns whether the runs have shown nothing about their coverage.
     pub fn is_empty(&self) -> bool {
         self.opportunities.is_empty() && self.untested.is_empty() && self.shapes.is_empty()
     }
@@ -90,17 +96,25 @@ impl CoverageTally {
     /// Renders the account of the `runs` of one campaign for a terminal.
     pub fn text(&self, campaign: &str, runs: u64, verbose: bool) -> String {
         let tested = if verbose { self.text_with(&self.gaps(campaign, runs)) } else { self.brief_text(runs) };
-        self.shapes_text(campaign) + &tested
+        self.sections_text(campaign) + &tested
     }
 
-    /// Returns the heading and the lines of the account of the shapes, if the campaign varies.
-    pub(super) fn shapes(&self, campaign: &str) -> Option<(String, Vec<String>)> {
-        (!self.shapes.is_empty()).then(|| (format!("Shapes of {campaign}, with their runs"), self.shapes.lines()))
+    /// Returns the headings and the lines that list the shapes of a campaign and its slow recoveries, if it has any.
+    pub(super) fn sections(&self, campaign: &str) -> Vec<(String, Vec<String>)> {
+        let mut sections = Vec::new();
+        if !self.shapes.is_empty() {
+            sections.push((format!("Shapes of {campaign}, with their runs"), self.shapes.lines()));
+        }
+        let outliers = self.recoveries.outliers();
+        if !outliers.is_empty() {
+            sections.push((format!("Unusually slow recoveries of {campaign}"), outliers));
+        }
+        sections
     }
 
-    pub(super) fn shapes_text(&self, campaign: &str) -> String {
-        let Some((heading, lines)) = self.shapes(campaign) else { return String::new() };
-        format!("\n{heading}\n  {}\n", lines.join("\n  "))
+    pub(super) fn sections_text(&self, campaign: &str) -> String {
+        let render = |(heading, lines): (String, Vec<String>)| format!("\n{heading}\n  {}\n", lines.join("\n  "));
+        self.sections(campaign).into_iter().map(render).collect()
     }
 
     /// Names the parts that some of the `runs` did not test.

@@ -131,7 +131,7 @@ fn render_coverage(batch: &BatchTally) -> Html {
                 @for gap in batch.gaps() { p { (with_code(&gap)) } }
             }
         }
-        @for (heading, lines) in batch.shapes() {
+        @for (heading, lines) in batch.sections() {
             section {
                 h2 { (heading) }
                 ul { @for line in lines { li { (line) } } }

@@ -53,7 +53,7 @@ pub fn markdown_with_matrix(batch: &BatchTally, matrix: &Matrix, bytes_max: usiz
         let header = "| campaign | verdict | runs |\n|---|---|---|\n";
         page.table(header, "campaign", tallies.into_iter().map(format_campaign));
     }
-    for (heading, lines) in batch.shapes() {
+    for (heading, lines) in batch.sections() {
         let items = String::from_iter(lines.iter().map(|line| format!("- {}\n", format_cell(line))));
         page.push(&format!("{}:\n\n{items}\n", format_cell(&heading)));
     }

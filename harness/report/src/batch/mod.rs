@@ -10,6 +10,7 @@ mod known;
 mod labels;
 pub(crate) mod markdown;
 pub mod matrix;
+mod recoveries;
 mod run_link;
 mod shapes;
 pub mod sites;

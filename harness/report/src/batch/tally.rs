@@ -263,7 +263,7 @@ impl CampaignTally {
             }
         }
 
-        self.coverage.record(&report.coverage);
+        self.coverage.record(report);
         self.causes.record(report);
         for (goal, is_reached) in goals(&report.verdicts) {
             *self.goals.entry(goal[GOAL_PREFIX.len()..].to_owned()).or_default() += u64::from(is_reached);
@@ -452,16 +452,16 @@ impl BatchTally {
         self.campaigns.iter().flat_map(CampaignTally::gaps).collect()
     }
 
-    /// Returns the heading and the lines of the account of each campaign that varies.
-    pub(super) fn shapes(&self) -> impl Iterator<Item = (String, Vec<String>)> {
-        self.campaigns.iter().filter_map(|tally| tally.coverage.shapes(&tally.campaign))
+    /// Returns the headings and the lines that list the shapes and the slow recoveries of each campaign.
+    pub(super) fn sections(&self) -> impl Iterator<Item = (String, Vec<String>)> {
+        self.campaigns.iter().flat_map(|tally| tally.coverage.sections(&tally.campaign))
     }
 
     /// Renders the account of what the runs tested, for a terminal.
     pub fn coverage_text(&self, verbose: bool) -> String {
-        let shapes = String::from_iter(self.campaigns.iter().map(|it| it.coverage.shapes_text(&it.campaign)));
+        let sections = String::from_iter(self.campaigns.iter().map(|it| it.coverage.sections_text(&it.campaign)));
         let sum = self.coverage();
-        shapes + &if verbose { sum.text_with(&self.gaps()) } else { sum.brief_text(self.runs()) }
+        sections + &if verbose { sum.text_with(&self.gaps()) } else { sum.brief_text(self.runs()) }
     }
 
     /// Returns the new findings, worst first, followed by the known findings, most frequent first.

@@ -22,8 +22,17 @@ impl Store {
             self.note_effect(format!("{node} dropped its peers for no reason"));
             return vec![node.to_string()].into();
         }
-        let peers = self.process(node).misses.iter().filter(|(_, misses)| **misses < MISSES_MAX);
+        let misses = self.process(node).misses.clone();
+        let peers = misses.iter().filter(|(peer, misses)| **misses < MISSES_MAX && !self.is_suspected(**peer));
         peers.map(|(peer, _)| peer).chain([&node]).map(ToString::to_string).collect()
+    }
+
+    /// Returns whether the news of a node's failure has caught up with it after its restart.
+    fn is_suspected(&self, node: NodeId) -> bool {
+        let Some((from, until)) = self.case.timing.stale_suspicion else { return false };
+        let state = self.node(node);
+        let Some(process) = &state.process else { return false };
+        state.starts > 1 && (process.ready_at + from..process.ready_at + until).contains(&self.now)
     }
 
     /// Sends the probes of an active node that are due. A node joins through every peer that it has never met.

@@ -8,7 +8,7 @@ use super::replay::Replay;
 use super::{Calm, Damage, Doubt, Examination};
 use crate::record::{Observation, SECOND};
 use crate::report::Elapsed;
-use crate::schedule::polls::setup;
+use crate::schedule::polls::{DIFFERENCE_AGE_MIN, setup};
 use crate::schedule::{Topic, checks_agreement};
 
 /// The kinds of violation to which the campaign's `converge_within` applies.
@@ -19,6 +19,9 @@ const STARVED_PERCENT: u64 = 10;
 
 /// The longest time after its last confirmation for which a difference is assumed to have lasted.
 const POLL_DELAY_MAX: u64 = SECOND;
+
+/// The time for which the views must stay correct. A later mistake does not belong to the recovery.
+const AGREEMENT_MIN: u64 = 10 * SECOND;
 
 /// Returns the first difference that outlasted its limit, or else one that the delays of the machine leave in doubt.
 pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a>> {
@@ -113,7 +116,7 @@ pub(super) fn differs_at_end(examination @ Examination { run, plan, .. }: &Exami
     replay.differences.ages(&replay.state).next().is_some()
 }
 
-/// Returns for each calm period the time until the polls showed an agreement, unless they showed nothing.
+/// Returns for each calm period the time until the polls showed a lasting agreement, unless they showed nothing.
 pub(super) fn times(examination: &Examination<'_, '_>) -> Vec<Option<Elapsed>> {
     let Examination { run, plan, ref calms, .. } = *examination;
     let topic = Topic::from_plan(plan);
@@ -134,6 +137,7 @@ pub(super) fn times(examination: &Examination<'_, '_>) -> Vec<Option<Elapsed>> {
         // The time at which every node had answered. Replicas that differ only later have received new writes.
         let mut surveyed = None;
         let mut confirmed = calm.time.start;
+        let mut agreed_at = None;
         let mut elapsed = None;
         while let Some(observation) = observations.next_if(|it| it.time() < calm.time.end) {
             let update = observation.for_checkers();
@@ -146,7 +150,14 @@ pub(super) fn times(examination: &Examination<'_, '_>) -> Vec<Option<Elapsed>> {
             }
 
             let Update::Answer { time, node, .. } = update else { continue };
-            if time < calm.time.start || elapsed.is_some_and(|it: Elapsed| it.reached) {
+            let has_relapsed = |agreed_at: u64| {
+                let mut wrong = differences.ages(&state).filter(|(_, since)| *since <= agreed_at + AGREEMENT_MIN);
+                wrong.any(|(view, since)| {
+                    let confirmed = view.confirmed_until(&state);
+                    confirmed >= since + DIFFERENCE_AGE_MIN && !run.records.delays.disturb(&(since..since + 1))
+                })
+            };
+            if time < calm.time.start || agreed_at.is_some_and(|agreed_at| !(has_views && has_relapsed(agreed_at))) {
                 continue;
             }
             answered.insert(node);
@@ -158,10 +169,8 @@ pub(super) fn times(examination: &Examination<'_, '_>) -> Vec<Option<Elapsed>> {
             let latest = old.map(|(difference, _)| difference.confirmed_until(&state)).max();
             confirmed = confirmed.max(latest.unwrap_or(0));
             // Slow polls see the end of a difference long after it.
-            elapsed = Some(match surveyed.is_some() && latest.is_none() {
-                true => Elapsed::new(time.min(confirmed + POLL_DELAY_MAX) - calm.time.start, true),
-                false => Elapsed::new(confirmed - calm.time.start, false),
-            });
+            agreed_at = (surveyed.is_some() && latest.is_none()).then(|| time.min(confirmed + POLL_DELAY_MAX));
+            elapsed = Some(Elapsed::new(agreed_at.unwrap_or(confirmed) - calm.time.start, agreed_at.is_some()));
         }
         elapsed
     };

@@ -195,6 +195,17 @@ impl<'r, 'a> Examination<'r, 'a> {
         damages.sort_by_key(|damage| (damage.doubt, damage.until));
     }
 
+    /// Returns a sentence on the longest time without service or with wrong views, unless all were brief.
+    fn describe_longest_outage(&self, service: &[Option<Elapsed>]) -> Option<String> {
+        let (times, cause) = match Topic::from_plan(self.plan) {
+            Some(Topic::Views) => (agreement::times(self), ", while some views were wrong"),
+            _ => (service.to_vec(), ""),
+        };
+        let times = self.calms.iter().zip(times).filter_map(|(calm, time)| Some((calm.fault, time?)));
+        let (fault, time) = times.max_by_key(|(_, time)| *time)?;
+        (time.ms >= OUTAGE_MIN_MS).then(|| format!(" The longest outage lasted {time}, after {}{cause}.", fault.id))
+    }
+
     /// Explains why a damage is no violation.
     fn explain(&self, doubt: Doubt) -> String {
         match doubt {
@@ -237,13 +248,10 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
         }
         let has_operations =
             service.times.iter().any(Option::is_some) || Topic::from_plan(examination.plan) == Some(Topic::Views);
-        let times = examination.calms.iter().zip(service.times).filter_map(|(calm, time)| Some((calm.fault, time?)));
-        let longest = times.max_by_key(|(_, time)| *time);
-        if let Some((_, time)) = longest {
+        if let Some(time) = service.times.iter().flatten().max() {
             verdict.count("outage_max_ms", time.ms);
         }
-        let longest = longest.filter(|(_, time)| time.ms >= OUTAGE_MIN_MS);
-        let longest = longest.map(|(fault, time)| format!(" The longest outage lasted {time}, after {}.", fault.id));
+        let longest = examination.describe_longest_outage(&service.times);
         let faults = counted(run.case.faults.len() as u64, "fault");
         let sentence = match has_operations {
             _ if agreement::differs_at_end(&examination) => {
