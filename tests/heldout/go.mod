@@ -1,0 +1,3 @@
+module ringkv
+
+go 1.27

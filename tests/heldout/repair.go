@@ -1,0 +1,33 @@
+package main
+
+import (
+	"log"
+	"slices"
+)
+
+// repair runs one round of anti-entropy. It compares the digests of the shared partitions with
+// each peer, and pulls the partitions that differ. The peers pull in their own rounds.
+func (n *Node) repair() error {
+	if !n.filled.Load() {
+		return errNotFilled
+	}
+	view := n.view.Load()
+	return forEach(view.peersOf(n.self), func(peer string) error {
+		response, err := n.callBulk(peer, Request{Op: opDigests, Ring: view.Ring})
+		if err != nil {
+			return err
+		}
+		digests := n.store.digests()
+		differing := slices.DeleteFunc(view.shared(n.self, peer), func(p int) bool {
+			return digests[p] == response.Digests[p]
+		})
+		if len(differing) == 0 {
+			return nil
+		}
+		log.Printf("repairing %d partitions from %s", len(differing), peer)
+		return n.pull(view, peer, &Scan{
+			Partitions: differing,
+			LiveOnly:   bug == bugRepairSkipsTombstones,
+		})
+	})
+}

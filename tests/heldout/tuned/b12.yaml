@@ -1,0 +1,19 @@
+campaign: ringkv-b12
+about: A wiped node crashes before its refill is complete.
+subject: ../subject.yaml
+parameters: {bug: b12, hinted_handoff: "false"}
+phases: {converge_within: 13s}
+steps:
+  - crash: n3
+  - write: {key: x, value: 1, via: n1}
+  - heal
+  - crash: n2
+  - wipe: n1
+  - heal: {fault: n1, wait: false}
+  - wait: {log: filling the node}
+  - crash: n1
+  - heal: n1
+  - read: {key: x, via: n3, outcome: any}
+  - heal
+  - read: {key: x, returns: 1}
+expect: {linearizable: holds}
