@@ -22,6 +22,7 @@ use crate::disk::DiskKind;
 use crate::environment::LiveEnvironment;
 use crate::kept_data;
 use crate::overload::Monitor;
+use crate::private_files::PrivateFiles;
 use crate::processes::ProcessTestbed;
 use crate::progress::Progress;
 use hearsay_engine::RunOutcome;
@@ -74,11 +75,20 @@ pub async fn execute_on<S: System>(
 ) -> RunOutcome {
     let mut outcome = RunOutcome::default();
     progress.phase("starting the nodes", None);
+    let private_files = match PrivateFiles::cover(plan, directory) {
+        Ok(files) => files,
+        Err(error) => {
+            outcome.problem(ProblemKind::Harness, format_error_chain(&error));
+            return outcome;
+        }
+    };
     if let Err(error) = start_run_and_stop(plan, directory, firewall, progress, start, &mut outcome).await {
         outcome.problem(ProblemKind::Harness, format_error_chain(&error));
     }
     run_files::close_logs(directory, &mut outcome);
-    kept_data::redact(directory, &mut outcome);
+    if let Some(files) = private_files {
+        kept_data::publish(files, directory, &mut outcome);
+    }
     outcome
 }
 

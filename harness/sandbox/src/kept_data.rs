@@ -14,6 +14,7 @@ use tempfile::NamedTempFile;
 use walkdir::WalkDir;
 
 use crate::logs::Redactor;
+use crate::private_files::PrivateFiles;
 
 const BLOCK_BYTES: u64 = 64 << 10;
 
@@ -26,13 +27,19 @@ enum Copied {
     Binary,
 }
 
-/// Redacts the nodes' data and the programs' files of a run whose processes have exited.
-pub(crate) fn redact(directory: &RunDirectory, outcome: &mut RunOutcome) {
+/// Redacts the nodes' data and the programs' files of a run whose processes have exited, and moves them to the store.
+/// If some file cannot be redacted, the store gets none.
+pub(crate) fn publish(files: PrivateFiles, directory: &RunDirectory, outcome: &mut RunOutcome) {
     let secrets = Secret::all_in_use();
     let of_data = edit_files(&directory.data(), |path| redact_file(path, &secrets));
-    let of_output = edit_files(&directory.path().join("output"), |path| redact_file(path, &secrets));
+    let of_output = edit_files(&directory.program_output(), |path| redact_file(path, &secrets));
     if let Err(error) = of_data.and(of_output).and(redact_histories(directory)) {
-        outcome.notes.push(format!("the run's files may contain a secret, so do not publish them ({error})"));
+        files.discard();
+        outcome.notes.push(format!(
+            "the files of the nodes and programs were not kept, because they may contain a secret ({error})"
+        ));
+    } else if let Err(error) = files.publish() {
+        outcome.notes.push(format!("the files of the nodes and programs are incomplete: {error:#}"));
     }
 }
 

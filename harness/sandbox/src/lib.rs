@@ -55,6 +55,7 @@ mod node_disk;
 pub mod observer;
 mod operator;
 pub mod overload;
+mod private_files;
 pub mod process;
 pub mod process_clock;
 mod process_state;

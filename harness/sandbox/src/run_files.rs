@@ -54,7 +54,8 @@ pub(crate) fn close_logs(directory: &RunDirectory, outcome: &mut RunOutcome) {
 /// Returns a fact if the store is full and that can have harmed the nodes. It cannot harm them
 /// through their logs, but their disks or their working directory may share its file system.
 pub(crate) fn full_store(plan: &Plan, directory: &RunDirectory, nodes: &Nodes) -> Option<Fact> {
-    let store = directory.path();
+    // While a run has secrets, a temporary directory covers its data.
+    let store = &directory.data();
     let device = |path: &Path| Path::new(".").join(path).metadata().ok().map(|metadata| metadata.dev());
     let works_there = plan.subject.as_ref().is_some_and(|subject| device(&subject.folder) == device(store));
     if !nodes.has_plain_disks() && !works_there {
@@ -70,8 +71,12 @@ pub(crate) fn full_store(plan: &Plan, directory: &RunDirectory, nodes: &Nodes) -
     let was_refused = |node| nodes.log_tail(node).to_lowercase().contains("no space left on device");
     let is_too_small = is_scarce && nodes.has_plain_disks() && nodes.all().into_iter().any(was_refused);
 
+    let (place, help) = match Secret::all_in_use().is_empty() {
+        true => (directory.path().to_owned(), HELP),
+        false => (std::env::temp_dir(), "free some space, or choose another directory with TMPDIR"),
+    };
     (is_full || is_too_small)
-        .then(|| Fact::StoreFull(format!("{} has no space for the nodes' files; {HELP}", store.display())))
+        .then(|| Fact::StoreFull(format!("{} has no space for the nodes' files; {help}", place.display())))
 }
 
 /// Occupies some space in `directory` until the file is dropped.

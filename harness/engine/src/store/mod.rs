@@ -160,6 +160,10 @@ impl RunDirectory {
     pub fn program_histories(&self) -> PathBuf {
         self.path.join("histories")
     }
+    /// Returns the directory for the other files that the programs of the `command` workload write.
+    pub fn program_output(&self) -> PathBuf {
+        self.path.join("output")
+    }
     /// Returns the path of the fault log.
     pub fn faults(&self) -> PathBuf {
         self.path.join("faults.jsonl")

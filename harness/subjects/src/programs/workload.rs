@@ -54,16 +54,12 @@ pub(crate) fn create_directories(plan: &Plan, run: &RunDirectory) -> anyhow::Res
     if programs_of(plan).is_none() {
         return Ok(Vec::new());
     }
-    let paths = [run.program_histories(), output_directory(run)].into_iter();
+    let paths = [run.program_histories(), run.program_output()].into_iter();
     let create = |path: PathBuf| {
         let created = fs::create_dir_all(&path).and_then(|()| path.canonicalize());
         created.with_context(|| format!("could not create {}", path.display()))
     };
     paths.map(create).collect()
-}
-
-fn output_directory(run: &RunDirectory) -> PathBuf {
-    run.path().join("output")
 }
 
 /// The drivers and the checks of a run.
@@ -86,7 +82,7 @@ impl Programs {
         let seconds = plan.phases.load_ms().div_ceil(1_000);
 
         let stop_file = assertions.root().join("stop");
-        let output = output_directory(run).canonicalize()?;
+        let output = run.program_output().canonicalize()?;
         let hooks = assertions.root().join("hooks");
         install_hooks(&hooks).context("could not write the hooks for test runners")?;
         let requires_traffic = !spec.run.is_empty() && !spec.allows_no_traffic;

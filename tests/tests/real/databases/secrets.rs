@@ -2,6 +2,8 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
 
 use hearsay_tests::{ProcessOutput, TestDirectory, require};
 
@@ -86,5 +88,36 @@ fn a_failed_run_reveals_no_secret_and_its_replay_asks_for_the_missing_one() {
     let replay = "run --plan store/latest/plan.yaml";
     run(replay, &[]).expect_code(64).expect_output("export HEARSAY_SECRET_API_TOKEN");
     run(replay, &[("HEARSAY_SECRET_API_TOKEN", "made-up-option")]).expect_code(1).expect_output("rejected [redacted]");
+    assert_no_secret(&place.path().join("store"));
+}
+
+#[test]
+fn the_store_has_no_secret_while_a_run_could_be_killed() {
+    require!(python);
+    let place = TestDirectory::new();
+    // The check waits for the test, so the run has written all its files and has not redacted them.
+    let wait = "touch written; for _ in $(seq 600); do [ -e examined ] && break; sleep 0.1; done\nexit 1";
+    let check = CHECK.replace("exit 1", wait);
+    let campaign = CAMPAIGN.replace(", when: {log: tick}", "");
+    for (name, text) in
+        [("server.py", SERVER), ("check.sh", &check), ("subject.yaml", SUBJECT), ("test.yaml", &campaign)]
+    {
+        place.file(name, text);
+    }
+    let mut command = place.hearsay(&["run", "test.yaml", "--disks", "plain", "--set", "api_token=made-up-option"]);
+    command.env("CI_TOKEN", "made-up-inherited").stdout(Stdio::piped()).stderr(Stdio::piped());
+    let run = command.spawn().unwrap();
+
+    let has_written = (0..600).any(|_| {
+        std::thread::sleep(Duration::from_millis(100));
+        place.path().join("written").exists()
+    });
+    assert_no_secret(&place.path().join("store"));
+    place.file("examined", "");
+    ProcessOutput::from(run.wait_with_output().unwrap()).expect_code(1);
+
+    assert!(has_written);
+    assert_eq!(read_text(&place.latest().join("output/notes")).trim(), "[redacted]");
+    assert!(place.latest().join("data/n1/binary").exists());
     assert_no_secret(&place.path().join("store"));
 }
