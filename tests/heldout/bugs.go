@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// A bugID selects one injected bug. BUGS.md describes each of them.
+// A bugID selects one injected bug. BUGS.md and HELD-OUT.md describe them.
 type bugID int
 
 const (
@@ -26,6 +26,22 @@ const (
 	bugReplayLimitTooLow
 	bugCleanupIgnoresJoin
 	bugGraceInWrongUnit
+	bugPartialWriteRefused
+	bugSnapshotNotSynced
+	bugReadsCoalesced
+	bugBrokenTransferComplete
+	bugTransferKeepsCache
+	bugReplayBufferReused
+	bugJoinQuorumTooSmall
+	bugClosedStoreAcknowledges
+	bugTombstoneReadAsAbsent
+	bugBatchErrorLost
+	bugRepairSessionLeaked
+	bugServesDuringRecovery
+	bugFillFromOneReplica
+	bugTailRewrittenInPlace
+	bugVisibleBeforeSync
+	bugHintKeepsOldValue
 	bugCount
 )
 
@@ -48,5 +64,5 @@ func (b *bugID) Set(name string) error {
 			return nil
 		}
 	}
-	return errors.New("expected none, or b01 to b16")
+	return errors.New("expected none, or b01 to b32")
 }

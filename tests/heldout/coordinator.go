@@ -23,12 +23,17 @@ func (n *Node) serveClient(request Request, response *Response) (err error) {
 	deadline := time.Now().Add(n.settings.RequestTimeout)
 	switch request.Op {
 	case opGetLocal:
-		response.Entry = n.store.get(entry.Key)
+		response.Entry = n.readLocal(entry.Key)
 		response.NotReplica = !slices.Contains(n.view.Load().current[partitionOf(entry.Key)], n.self)
 		return nil
 	case opGet:
 		return n.withRing(deadline, func(view *View) error {
-			response.Entry, err = n.read(view, deadline, entry.Key)
+			read := func() (Entry, error) { return n.read(view, deadline, entry.Key) }
+			if bug == bugReadsCoalesced {
+				response.Entry, err = n.reads.share(entry.Key, read)
+			} else {
+				response.Entry, err = read()
+			}
 			return err
 		})
 	default:
@@ -115,8 +120,15 @@ func (n *Node) gather(
 
 	timeout := time.After(time.Until(deadline))
 	entries := map[string]Entry{}
-	for waiting := len(replicas); !quorum.metBy(done); waiting-- {
+	met := quorum.metBy
+	if bug == bugJoinQuorumTooSmall && request.Op == opWrite {
+		met = quorum.metByCount
+	}
+	for waiting := len(replicas); !met(done); waiting-- {
 		if waiting == 0 {
+			if bug == bugPartialWriteRefused {
+				return nil, errUnavailable
+			}
 			return nil, errNoQuorum
 		}
 		select {

@@ -26,6 +26,9 @@ func (h *Hints) add(replica string, entry Entry, limit int) {
 	queue := h.entries[replica]
 	old, exists := queue[entry.Key]
 	if (exists || len(queue) < limit) && entry.Version.after(old.Version) {
+		if bug == bugHintKeepsOldValue && exists {
+			entry.Value, entry.Deleted = old.Value, old.Deleted
+		}
 		queue[entry.Key] = entry
 	}
 }

@@ -64,7 +64,16 @@ func (n *Node) tryFill() error {
 func (n *Node) copyPartitions(view *View) error {
 	return forEach(view.peersOf(n.self), func(peer string) error {
 		scan := Scan{Partitions: view.shared(n.self, peer)}
-		for n.pull(view, peer, &scan) != nil {
+		if bug == bugFillFromOneReplica {
+			scan.Partitions = slices.DeleteFunc(scan.Partitions, func(p int) bool {
+				return peer != view.firstReplicaExcept(n.self, p)
+			})
+		}
+		for {
+			err := n.pull(view, peer, &scan)
+			if err == nil || bug == bugBrokenTransferComplete && errors.Is(err, errBroken) {
+				break
+			}
 			if n.view.Load().Epoch != view.Epoch {
 				return errRingChanged
 			}

@@ -71,9 +71,10 @@ type refusal string
 func (r refusal) Error() string { return string(r) }
 
 const (
-	errNotSent    refusal = "not-sent"
-	errNotFilled  refusal = "the node is still copying its data"
-	errOverloaded refusal = "too many requests"
+	errNotSent     refusal = "not-sent"
+	errNotFilled   refusal = "the node is still copying its data"
+	errOverloaded  refusal = "too many requests"
+	errUnavailable refusal = "too few replicas are available"
 )
 
 var (

@@ -49,9 +49,13 @@ func readRecords(data []byte, limit int, visit func(Entry)) (valid int) {
 		if crc32.ChecksumIEEE(body) != binary.BigEndian.Uint32(header[4:]) || keyEnd > length {
 			break
 		}
+		value := body[keyEnd:]
+		if bug != bugReplayBufferReused {
+			value = bytes.Clone(value)
+		}
 		visit(Entry{
 			Key:     string(body[entryHeader:keyEnd]),
-			Value:   bytes.Clone(body[keyEnd:]),
+			Value:   value,
 			Deleted: body[16] == 1,
 			Version: Version{
 				Time:   int64(binary.BigEndian.Uint64(body)),

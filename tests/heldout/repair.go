@@ -13,10 +13,16 @@ func (n *Node) repair() error {
 	}
 	view := n.view.Load()
 	return forEach(view.peersOf(n.self), func(peer string) error {
+		if bug == bugRepairSessionLeaked {
+			if _, open := n.repairing.LoadOrStore(peer, true); open {
+				return nil
+			}
+		}
 		response, err := n.callBulk(peer, Request{Op: opDigests, Ring: view.Ring})
 		if err != nil {
 			return err
 		}
+		defer n.repairing.Delete(peer)
 		digests := n.store.digests()
 		differing := slices.DeleteFunc(view.shared(n.self, peer), func(p int) bool {
 			return digests[p] == response.Digests[p]

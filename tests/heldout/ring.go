@@ -93,6 +93,15 @@ func (v *View) shared(a, b string) []int {
 	return partitions
 }
 
+// firstReplicaExcept returns the first current replica of the partition other than the node.
+func (v *View) firstReplicaExcept(node string, partition int) string {
+	replicas := v.current[partition]
+	if replicas[0] == node {
+		return replicas[1]
+	}
+	return replicas[0]
+}
+
 // A Quorum lists replica sets. An operation needs a majority of each set.
 type Quorum [][]string
 
@@ -122,4 +131,10 @@ func (q Quorum) metBy(nodes map[string]bool) bool {
 		}
 	}
 	return true
+}
+
+// metByCount reports whether the nodes are as many as a majority of one replica set.
+func (q Quorum) metByCount(nodes map[string]bool) bool {
+	counted := slices.DeleteFunc(q.nodes(), func(node string) bool { return !nodes[node] })
+	return len(counted) > replication/2
 }

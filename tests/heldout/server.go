@@ -18,16 +18,21 @@ import (
 const (
 	gossipInterval = time.Second
 	bulkTimeout    = 5 * time.Second
+	// exitDelay lets the last responses leave a node that is about to exit.
+	exitDelay = 50 * time.Millisecond
 )
 
 // A Node is a running server. It is both a coordinator and a replica.
 type Node struct {
 	*Topology
-	settings *Settings
-	self     string
-	store    *Store
-	hints    Hints
-	clock    Clock
+	settings  *Settings
+	self      string
+	store     *Store
+	hints     Hints
+	clock     Clock
+	cache     Cache
+	reads     SharedReads
+	repairing sync.Map // The peers with an open repair session, for bugRepairSessionLeaked.
 
 	// Transfers have their own connections, so that they do not delay client requests.
 	fast, bulk Pool
@@ -63,6 +68,10 @@ func runServer(args []string) error {
 	go every(settings.AntiEntropyInterval, n.repair)
 
 	log.Printf("shutting down: %v", <-stop)
+	if bug == bugClosedStoreAcknowledges {
+		n.store.closed.Store(true)
+		time.Sleep(exitDelay)
+	}
 	return nil
 }
 
@@ -106,16 +115,19 @@ func (n *Node) dispatch(request Request, response *Response) error {
 		if !n.filled.Load() {
 			return errNotFilled
 		}
-		response.Entry = n.store.get(request.Entry.Key)
+		response.Entry = n.readLocal(request.Entry.Key)
+		if bug == bugTombstoneReadAsAbsent && response.Entry.Deleted {
+			response.Entry = Entry{}
+		}
 		return n.fence(request)
 	case opWrite:
-		n.store.apply(request.Entry)
+		n.writeLocal(request.Entry)
 		return n.fence(request)
 	case opPage:
 		response.Page = n.page(request.Scan)
 		return n.fence(request)
 	case opHandoff:
-		n.store.apply(request.Entries...)
+		n.writeLocal(request.Entries...)
 	case opDigests:
 		response.Digests = n.store.digests()
 	case opGossip:

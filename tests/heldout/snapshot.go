@@ -62,7 +62,11 @@ func (s *Store) compact() {
 			data = appendRecord(data, entry)
 		}
 	}
-	mustPersist(s.dir.writeSynced(temporary, data))
+	if bug == bugSnapshotNotSynced {
+		mustPersist(os.WriteFile(s.dir.path(temporary), data, 0o644))
+	} else {
+		mustPersist(s.dir.writeSynced(temporary, data))
+	}
 	if bug == bugLateSnapshotCut {
 		first = s.cutLog()
 	}

@@ -14,6 +14,7 @@ type Store struct {
 	settings *Settings
 	dir      Dir
 	commits  chan commit
+	closed   atomic.Bool // Only bugClosedStoreAcknowledges closes the store.
 
 	// logMu is held from the append of a batch until the table has its entries.
 	logMu sync.Mutex
@@ -43,17 +44,30 @@ func openStore(settings *Settings) (*Store, error) {
 	if err := s.dir.sync(); err != nil {
 		return nil, err
 	}
+	if bug == bugServesDuringRecovery {
+		s.compactMu.Lock()
+		go func() {
+			defer s.compactMu.Unlock()
+			mustPersist(s.start())
+		}()
+		return s, nil
+	}
+	return s, s.start()
+}
+
+// start recovers the table from the disk, and then begins to commit writes.
+func (s *Store) start() error {
 	first, err := s.loadSnapshot()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if s.log, err = openLog(s.dir, first, settings.SegmentBytes, s.merge); err != nil {
-		return nil, err
+	if s.log, err = openLog(s.dir, first, s.settings.SegmentBytes, s.merge); err != nil {
+		return err
 	}
 	log.Printf("recovered %d keys", s.count())
 	go s.commitLoop()
 	go s.compactLoop()
-	return s, nil
+	return nil
 }
 
 // apply returns once each entry, or a newer version of its key, is durable and visible.
@@ -64,7 +78,7 @@ func (s *Store) apply(entries ...Entry) {
 			c.entries = append(c.entries, entry)
 		}
 	}
-	if len(c.entries) > 0 {
+	if len(c.entries) > 0 && !s.closed.Load() {
 		s.commits <- c
 		<-c.done
 	}
@@ -87,11 +101,21 @@ func (s *Store) commitBatch(batch []commit) {
 	for _, c := range batch {
 		for _, entry := range c.entries {
 			records = appendRecord(records, entry)
+			if bug == bugVisibleBeforeSync {
+				s.merge(entry)
+			}
 		}
 	}
 	s.logMu.Lock()
 	defer s.logMu.Unlock()
-	mustPersist(s.log.append(records))
+	err := s.log.append(records)
+	if err != nil && bug == bugBatchErrorLost {
+		for _, follower := range batch[1:] {
+			close(follower.done)
+		}
+		time.Sleep(exitDelay)
+	}
+	mustPersist(err)
 	for _, c := range batch {
 		for _, entry := range c.entries {
 			s.merge(entry)

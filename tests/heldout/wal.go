@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"log"
 	"os"
@@ -28,7 +29,7 @@ func openLog(dir Dir, first, limit int, visit func(Entry)) (*Log, error) {
 	if bug == bugReplayLimitTooLow {
 		entryLimit = 32 * kib
 	}
-	var tail []byte
+	var tail, buffer []byte
 	for i, number := range numbers {
 		if number < first {
 			continue
@@ -36,6 +37,10 @@ func openLog(dir Dir, first, limit int, visit func(Entry)) (*Log, error) {
 		data, err := os.ReadFile(dir.path(numbered(number, segmentSuffix)))
 		if err != nil {
 			return nil, err
+		}
+		if bug == bugReplayBufferReused {
+			buffer = append(buffer[:0], data...)
+			data = buffer
 		}
 		valid := readRecords(data, entryLimit, visit)
 		if valid < len(data) {
@@ -53,7 +58,12 @@ func openLog(dir Dir, first, limit int, visit func(Entry)) (*Log, error) {
 	// The last segment may have records that are only in the page cache. After a failed sync, their
 	// pages are even marked clean. Writing a new copy makes the replayed records durable.
 	name := numbered(l.number, segmentSuffix)
-	if err := dir.replace(name, tail); err != nil {
+	if bug == bugTailRewrittenInPlace {
+		err = errors.Join(dir.writeSynced(name, tail), dir.sync())
+	} else {
+		err = dir.replace(name, tail)
+	}
+	if err != nil {
 		return nil, err
 	}
 	l.size = len(tail)
