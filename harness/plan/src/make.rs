@@ -11,7 +11,9 @@ use super::PlannedOperation;
 use super::file::FORMAT;
 use super::ring::Coordinators;
 use super::routing::{route_through_outsiders, route_to_home_zones, route_to_replicas, set_large_cluster_defaults};
-use super::schedule::{Generated, add_interruptions, generate_faults, generate_scripted, isolate_restored_nodes};
+use super::schedule::{
+    Generated, add_bare_quorums, add_interruptions, generate_faults, generate_scripted, isolate_restored_nodes,
+};
 use crate::Plan;
 use crate::campaign::{Campaign, expects_convergence, keeps_preload};
 use crate::preload::{PRELOAD, Preload};
@@ -99,6 +101,7 @@ pub(crate) fn unchecked_plan(campaign: &Campaign, seed: u64) -> Plan {
 
     isolate_restored_nodes(&mut plan, campaign);
     add_interruptions(&mut plan, campaign);
+    add_bare_quorums(&mut plan, campaign);
     plan.add_lasting_fault(campaign);
     plan
 }

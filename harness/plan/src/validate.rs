@@ -380,6 +380,8 @@ pub(crate) fn describe_conflict(earlier: &PlannedFault, later: &PlannedFault) ->
         return Some(format!("{overlap_message} and both {} {from} -> {to}: {}", first.does, first.alone));
     }
     match shared {
+        // A command does not change the mode of a disk.
+        _ if one.kind() == "slow-disk" && other.custom_name().is_some() => None,
         Some(node) => Some(format!("{overlap_message} and both affect {node}")),
         _ if exclude_each_other(one, other) && (one.is_procedure() || other.is_procedure()) => {
             Some(format!("{overlap_message}, but only `links` faults may be active during an upgrade"))

@@ -107,3 +107,16 @@ fn a_fault_does_not_move_to_a_leader_that_the_next_fault_will_stop() {
             .expect(AsExpected);
     }
 }
+
+#[test]
+fn a_bare_quorum_shows_the_loss_of_one_node_that_its_peers_would_hide() {
+    let campaign = "workload: {register: {keys: 4, clients: 4, rate: 60, writes_per_key: 4, revisits: 50}}\n\
+        phases: {warmup: 1s, faults: 30s, healed: 1s}\n\
+        faults: {between: 300ms, bare_quorums: true, kinds: [power-cut: {nodes: one, for: 300ms, quiet: 7s, at_least: 2}]}";
+    let caught = |campaign: &str| {
+        let correct = |seed| Case { seed, ..brief(Design { has_local_reads: false, ..Design::with_leader() }) };
+        run(&correct(1), campaign).expect(AsExpected);
+        (1..=4).filter(|seed| is_violation(&run(&with_bug(Bug::NoFsync, correct(*seed)), campaign))).count()
+    };
+    assert_eq!([caught(campaign), caught(&campaign.replace("bare_quorums: true, ", ""))], [4, 0]);
+}

@@ -208,6 +208,8 @@ pub struct FaultSchedule {
     pub at_leader: bool,
     /// Whether a further fault hits each change of the members and each repeated maintenance command.
     pub has_interruptions: bool,
+    /// Whether a restarted node becomes the only witness of the latest writes.
+    pub has_bare_quorums: bool,
     /// The kinds of faults to sample from.
     pub kinds: Vec<FaultKind>,
     /// The kinds from which the fault that is never healed is sampled.

@@ -14,11 +14,13 @@ pub use self::choices::plain_seed;
 use self::choices::{choose, is_plain};
 use crate::subject::Subject;
 use crate::subject::standard::{
-    CampaignShape, FaultPattern, INTERRUPTIONS, KeyPattern, can_interrupt, client_counts, value_sizes,
+    BARE_QUORUMS, CampaignShape, ExtraFaults, FaultPattern, INTERRUPTIONS, KeyPattern, can_have_bare_quorums,
+    can_interrupt, client_counts, value_sizes,
 };
 
-/// The key with which `--set` selects the pattern of faults.
+/// The keys with which `--set` selects the pattern of faults and the extra faults.
 pub(crate) const FAULT_PATTERN: &str = "fault_pattern";
+pub(crate) const EXTRA_FAULTS: &str = "extra_faults";
 
 /// The campaign keys that each part of a shape changes, without the name of the workload.
 const NODE_KEYS: &[&str] = &["cluster", "zones", "faults.kinds", "faults.lasting"];
@@ -156,6 +158,25 @@ impl<'a> ShapeSampler<'a> {
             }
             shape.pattern = Some(pattern);
         }
+        let pattern = shape.pattern.unwrap_or(FaultPattern::Mixed);
+
+        if shape.extra_faults.is_none() {
+            let mut extra = self.pick(EXTRA_FAULTS, &ExtraFaults::suitable(self.subject, self.workload));
+            if extra.conflicts_with(pattern, shape) {
+                extra = ExtraFaults::None;
+                self.correct(EXTRA_FAULTS, &extra.to_string());
+            }
+            shape.extra_faults = Some(extra);
+        }
+
+        let is_free = !self.is_pinned(&["faults.bare_quorums"]) && !self.subject.swarm.excludes(BARE_QUORUMS);
+        if is_free && can_have_bare_quorums(&subject, self.workload) {
+            // Replicas hide most losses of a single node, so every varied seed that may have bare quorums gets them.
+            let is_ruled_out = pattern.omits_restarts() || shape.rules_out(BARE_QUORUMS) || shape.rules_out("crash");
+            shape.has_bare_quorums = self.is_varied() && !is_ruled_out;
+            self.pick(BARE_QUORUMS, &[false, true]);
+            self.correct(BARE_QUORUMS, &shape.has_bare_quorums.to_string());
+        }
 
         let is_free = !self.is_pinned(&["faults.interruptions"]) && !self.subject.swarm.excludes(INTERRUPTIONS);
         if is_free && can_interrupt(self.subject) {
@@ -165,7 +186,7 @@ impl<'a> ShapeSampler<'a> {
     }
 
     fn sample_load(&mut self, shape: &mut CampaignShape) {
-        let is_varied = self.seed.is_some_and(|seed| !is_plain(seed));
+        let is_varied = self.is_varied();
         if !self.is_pinned(CLIENT_KEYS) {
             shape.clients = Some(self.pick("clients", &client_counts(self.subject, self.workload)));
         }
@@ -177,6 +198,10 @@ impl<'a> ShapeSampler<'a> {
             shape.value_bytes = self.pick("value_bytes", &value_sizes(self.subject, self.workload));
         }
         shape.has_revisits = is_varied && !self.is_pinned(&["workload.revisits"]);
+    }
+
+    fn is_varied(&self) -> bool {
+        self.seed.is_some_and(|seed| !is_plain(seed))
     }
 
     /// Returns the seed's choice, and records it if there is more than one.

@@ -105,7 +105,10 @@ fn an_override_pins_its_part_of_the_shape() {
         assert_eq!((parameter(&plan, "page"), load.clients, plan.cluster.members.len(), load.keys), ("3", 5, 4, 1));
         assert!(!has_fault(&plan, "crash"));
         let varied = Vec::from_iter(plan.varied.iter().map(|setting| setting.name.as_str()));
-        assert_eq!(varied, ["interruptions", "value_bytes", "hints", "repair", "version"]);
+        assert_eq!(
+            varied,
+            ["extra_faults", "bare_quorums", "interruptions", "value_bytes", "hints", "repair", "version"]
+        );
     }
     for plan in plans(SWARM, &["partition.for=2s", "revisits=0"], 6) {
         let mut partitions = plan.faults.iter().filter(|planned| planned.fault.kind() == "partition");
@@ -206,6 +209,54 @@ fn interruptions_that_cannot_happen_are_refused() {
         ("custom: {name: compact, for: 1s}", "no kind of fault that can interrupt"),
     ] {
         let settings = ["faults.interruptions=true", &format!("faults.kinds=[{kinds}]")];
+        let error = try_plan(SUBJECT, &settings, SwarmMode::Shapes, 1).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn after_a_bare_quorum_only_the_restarted_node_has_seen_the_latest_writes() {
+    let mut episodes = 0;
+    for plan in plans("survives: [join]\nswarm: {nodes: [4, 5]}", &["rate=1"], 10) {
+        let find = |id: String| plan.faults.iter().find(|planned| planned.id == id);
+        let is_wanted = plan.varied.iter().any(|it| it.name == "bare_quorums" && it.value == "true");
+        let mut count = 0;
+        for restart in &plan.faults {
+            let Some(before) = find(format!("{}-before", restart.id)) else { continue };
+            let after = find(format!("{}-after", restart.id)).unwrap();
+            assert!(before.at_ms < restart.at_ms && before.until_ms() == restart.until_ms());
+            assert!(restart.at_ms < after.at_ms && after.at_ms < restart.until_ms());
+
+            let command = find(format!("{}-command1", restart.id)).unwrap();
+            let running = command.fault.processes();
+            assert!(before.at_ms < command.at_ms && command.until_ms() < restart.at_ms);
+            assert!(before.fault.processes().iter().all(|node| !running.contains(node)));
+            assert!(after.fault.processes().iter().all(|node| running.contains(node)));
+            assert_eq!(after.fault.processes().len(), before.fault.processes().len());
+            assert!(!after.fault.processes().contains(&restart.fault.processes()[0]));
+            count += 1;
+        }
+        assert!(if is_wanted { count >= 2 } else { count == 0 }, "{count} in seed {}", plan.seed);
+        episodes += count;
+    }
+    assert!(episodes >= 14, "{episodes}");
+}
+
+#[test]
+fn bare_quorums_and_extra_faults_can_be_pinned_and_ruled_out() {
+    let has_bare_quorum = |plan: &Plan| plan.faults.iter().any(|planned| planned.id.ends_with("-after"));
+    for plan in plans("", &["rate=1", "bare_quorums=true", "extra_faults=connections"], 3) {
+        assert!(has_bare_quorum(&plan) && has_fault(&plan, "connection-reset"));
+    }
+    assert!(!plans("", &["rate=1", "bare_quorums=false"], 10).iter().any(has_bare_quorum));
+    for plan in plans("swarm: {without: [bare_quorums, dying-disks]}", &["rate=1"], 10) {
+        assert!(!has_bare_quorum(&plan) && !has_fault(&plan, "failing-disk"));
+    }
+
+    for (settings, expected) in [
+        (["bare_quorums=true", "nodes=2"], "at least three nodes"),
+        (["bare_quorums=true", "faults.kinds=[crash: {nodes: one, for: 1s}]"], "quiet: 7s"),
+    ] {
         let error = try_plan(SUBJECT, &settings, SwarmMode::Shapes, 1).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");
     }

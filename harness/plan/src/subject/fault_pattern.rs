@@ -46,3 +46,21 @@ impl fmt::Display for FaultPattern {
         })
     }
 }
+
+/// Faults that a run has in addition to those of its pattern, so that a few seeds try them with several settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ExtraFaults {
+    None,
+    Connections,
+    Disks,
+}
+
+impl fmt::Display for ExtraFaults {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            ExtraFaults::None => "none",
+            ExtraFaults::Connections => "connections",
+            ExtraFaults::Disks => "disks",
+        })
+    }
+}

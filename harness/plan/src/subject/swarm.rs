@@ -17,6 +17,8 @@ const VALUES_MAX: usize = 100;
 /// The names that rule out the deletes of a workload, and the faults during changes and commands.
 pub(super) const DELETE: &str = "delete";
 pub(crate) const INTERRUPTIONS: &str = "interruptions";
+/// The name that rules out the crashes around a restart.
+pub(crate) const BARE_QUORUMS: &str = "bare_quorums";
 /// The kinds of faults that a pattern can have.
 const PATTERN_KINDS: [&str; 10] = [
     "partition",
@@ -43,7 +45,7 @@ const SWARM_KEYS: &[KeySpec] = &[
          repair and anti-entropy."),
     key!("rules_out", Shape::Dictionary("parameter=value", &NAMES), default "{}",
         "The faults, fault patterns and models that a value rules out, such as `{repair=off: [wipe, convergence]}`. \
-         The names `delete` and `interruptions` are allowed too."),
+         The names `delete`, `interruptions` and `bare_quorums` are allowed too."),
     key!("without", NAMES, default "[]", "The same names as in `rules_out`, for all runs of the standard campaign."),
     key!("nodes", Shape::List(&Shape::Integer(1, PROCESSES_MAX as u64)), default "[]",
         "Further numbers of nodes for which the promises hold. Not allowed with `roles`."),
@@ -137,7 +139,8 @@ impl Subject {
     /// Returns the names that `rules_out` and `without` accept.
     fn excludable_names(&self) -> Vec<String> {
         let survived = Survived::ALL.into_iter().chain([Survived::LastingCrash, Survived::LastingPartition]);
-        let fixed = PATTERN_KINDS.into_iter().chain(survived.map(Survived::name)).chain([DELETE, INTERRUPTIONS]);
+        let fixed =
+            PATTERN_KINDS.into_iter().chain(survived.map(Survived::name)).chain([DELETE, INTERRUPTIONS, BARE_QUORUMS]);
         let mut names = Vec::from_iter(fixed.map(str::to_owned));
         names.extend(FaultPattern::ALL[1..].iter().map(ToString::to_string));
         names.extend(self.faults.keys().cloned());

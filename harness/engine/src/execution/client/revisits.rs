@@ -3,19 +3,21 @@
 //! A plan cannot do that, because it does not know when a node will have started. Only the node of an operation and the
 //! key of a read change. A read gets a key that its client has read before, so the cold keys stay unread.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_core::NodeId;
 use hearsay_plan::{Plan, PlannedOperation, Zones};
 use hearsay_support::NS_PER_MS;
 use hearsay_workloads::{Action, Setting, stream};
-use rand::RngExt;
 use rand::seq::IndexedRandom;
+use rand::{Rng, RngExt};
 
 /// The time for which a node gets more operations after it has served the first one.
 const AFTER_FIRST_SUCCESS: u64 = 1_000 * NS_PER_MS;
 /// The time after which a node that has not served gets its usual share again.
 const AFTER_RETURN_MAX: u64 = 5_000 * NS_PER_MS;
+/// The smallest number of keys from which a read chooses.
+const NEWEST_KEYS_MIN: usize = 8;
 
 /// The state of the faults that all clients follow. Times are in nanoseconds since the start of the run.
 #[derive(Debug, Default)]
@@ -32,10 +34,20 @@ pub(crate) struct Revisits {
 /// The successful reads of one client.
 #[derive(Debug, Default)]
 pub(super) struct PastReads {
-    /// The keys, in sorted order.
+    /// The keys, in the order of their first reads.
     keys: Vec<String>,
+    known: BTreeSet<String>,
     /// The key and the node of the previous operation, if that was such a read.
     previous: Option<(String, NodeId)>,
+}
+
+impl PastReads {
+    /// Chooses among the newest 8, 16, 32 or more keys, with equal chances. A node most often loses its latest writes.
+    fn choose_key(&self, rng: &mut impl Rng) -> Option<&String> {
+        let doublings = self.keys.len().div_ceil(NEWEST_KEYS_MIN).next_power_of_two().ilog2();
+        let newest = NEWEST_KEYS_MIN << rng.random_range(0..=doublings);
+        self.keys[self.keys.len().saturating_sub(newest)..].choose(rng)
+    }
 }
 
 impl Revisits {
@@ -58,8 +70,8 @@ impl Revisits {
             return;
         }
         let Some(key) = read_key else { return };
-        if let Err(position) = reads.keys.binary_search_by(|known| known.as_str().cmp(key)) {
-            reads.keys.insert(position, key.to_owned());
+        if reads.known.insert(key.to_owned()) {
+            reads.keys.push(key.to_owned());
         }
         reads.previous = Some((key.to_owned(), node));
     }
@@ -83,7 +95,7 @@ impl Revisits {
         let returned = Vec::from_iter(self.returned.keys().filter(may_use));
         let old_key = if let Some(node) = returned.choose(&mut rng) {
             operation.node = **node;
-            reads.keys.choose(&mut rng).cloned()
+            reads.choose_key(&mut rng).cloned()
         } else {
             previous.filter(|(_, node)| self.is_in_fault && *node != operation.node).map(|(key, _)| key)
         };

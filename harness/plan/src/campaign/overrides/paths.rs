@@ -25,10 +25,10 @@ pub(super) const FIXED_KEYS: [&str; 14] = [
 ];
 /// The keys that lose their short name to any other key, or to a role or an operation.
 #[rustfmt::skip]
-const YIELDING_KEYS: [&str; 15] = [
+const YIELDING_KEYS: [&str; 16] = [
     "faults.kinds.links.quiet", "faults.kinds.partition.protocol", "preload.clients", "zones.latency", "workload.bursts",
     "workload.deletes", "workload.hold", "workload.isolation", "workload.lease", "workload.page", "workload.routing",
-    "workload.revisits", "workload.sessions", "faults.interruptions", "faults.lasting",
+    "workload.revisits", "workload.sessions", "faults.bare_quorums", "faults.interruptions", "faults.lasting",
 ];
 
 /// How well a name matches a path. The first is the best.

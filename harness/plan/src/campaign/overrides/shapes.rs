@@ -9,8 +9,8 @@ use super::editor::{Edited, edit};
 use super::{Override, OverrideError};
 use crate::campaign::Campaign;
 use crate::campaign::load::{find, is_standard};
-use crate::shapes::{FAULT_PATTERN, ShapeSampler, VariedSetting};
-use crate::subject::standard::{CampaignShape, FaultPattern};
+use crate::shapes::{EXTRA_FAULTS, FAULT_PATTERN, ShapeSampler, VariedSetting};
+use crate::subject::standard::{BARE_QUORUMS, CampaignShape, ExtraFaults, FaultPattern};
 
 /// Loads a campaign like [`load`](crate::campaign::load()), and applies the overrides. `is_swarm` states
 /// whether plans will be generated with [`make_swarm_plan`](crate::make_swarm_plan).
@@ -48,13 +48,21 @@ fn load_standard(
     is_swarm: bool,
     seed: Option<u64>,
 ) -> Result<Campaign, OverrideError> {
-    let (patterns, others): (Vec<Override>, Vec<Override>) =
-        overrides.iter().cloned().partition(|setting| setting.key() == FAULT_PATTERN);
-    let mut shape = CampaignShape { nodes: others.iter().find_map(node_count), ..CampaignShape::default() };
+    let (choices, others): (Vec<Override>, Vec<Override>) =
+        overrides.iter().cloned().partition(|setting| [FAULT_PATTERN, EXTRA_FAULTS].contains(&setting.key()));
+    let mut shape = CampaignShape {
+        nodes: others.iter().find_map(node_count),
+        has_bare_quorums: others.iter().any(asks_for_bare_quorums),
+        ..CampaignShape::default()
+    };
     let load = |shape: &CampaignShape| edit(find(name_or_path, shape)?, &others, is_swarm);
-    if let Some(setting) = patterns.first() {
+    if !choices.is_empty() {
         let plain = edit(find(name_or_path, &shape)?, &[], is_swarm)?.campaign;
-        shape.pattern = Some(read_pattern(setting, patterns.get(1), &plain)?);
+        let workload = plain.workload.name();
+        let mut subject = plain.subject.clone().expect("a standard campaign has a subject");
+        subject.nodes = plain.nodes();
+        shape.pattern = read_choice(&choices, FAULT_PATTERN, &FaultPattern::suitable(&subject, workload))?;
+        shape.extra_faults = read_choice(&choices, EXTRA_FAULTS, &ExtraFaults::suitable(&subject, workload))?;
     }
 
     let Edited { campaign: plain, paths } = load(&shape)?;
@@ -90,16 +98,25 @@ fn node_count(setting: &Override) -> Option<u16> {
     if matches!(setting.key(), "nodes" | "cluster.nodes") { setting.value().parse().ok() } else { None }
 }
 
-fn read_pattern(setting: &Override, again: Option<&Override>, plain: &Campaign) -> Result<FaultPattern, OverrideError> {
+/// A bare quorum needs a restart with room around it, which the plain shape lacks.
+fn asks_for_bare_quorums(setting: &Override) -> bool {
+    setting.key().trim_start_matches("faults.") == BARE_QUORUMS && setting.value() == "true"
+}
+
+/// Returns the choice that the user has set for `key`, if there is one.
+fn read_choice<T: Copy + ToString>(
+    settings: &[Override],
+    key: &str,
+    choices: &[T],
+) -> Result<Option<T>, OverrideError> {
+    let mut given = settings.iter().filter(|setting| setting.key() == key);
+    let Some(setting) = given.next() else { return Ok(None) };
     let invalid = |message: String| OverrideError::Invalid(format!("{}: {message}", setting.option()));
-    if let Some(again) = again {
-        return Err(invalid(format!("`{FAULT_PATTERN}` is also set by {}\nhelp: set each key once", again.option())));
+    if let Some(again) = given.next() {
+        return Err(invalid(format!("`{key}` is also set by {}\nhelp: set each key once", again.option())));
     }
-    let mut subject = plain.subject.clone().expect("a standard campaign has a subject");
-    subject.nodes = plain.nodes();
-    let patterns = FaultPattern::suitable(&subject, plain.workload.name());
-    let names = Vec::from_iter(patterns.iter().map(ToString::to_string));
+    let names = Vec::from_iter(choices.iter().map(ToString::to_string));
     let position = names.iter().position(|name| name == setting.value());
-    let unknown = || format!("this subject and workload have no such pattern\nallowed: {}", names.join(", "));
-    position.map(|position| patterns[position]).ok_or_else(|| invalid(unknown()))
+    let unknown = || format!("this subject and workload have no such choice\nallowed: {}", names.join(", "));
+    position.map(|position| Some(choices[position])).ok_or_else(|| invalid(unknown()))
 }

@@ -11,8 +11,9 @@ use crate::Subject;
 use crate::bounds::FAULTS_MAX;
 use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
+use crate::schedule::{BARE_QUORUM_QUIET_MS, can_restart_one};
 use crate::subject::Purpose;
-use crate::subject::standard::INTERRUPTIONS;
+use crate::subject::standard::{BARE_QUORUMS, INTERRUPTIONS};
 use crate::targets::{Cluster, count, has_random_zone};
 use hearsay_faults::reading::{DURATION_MAX_MS, Key, Mistake, Node, Place, Reader, Span, Value, show_ms};
 use hearsay_faults::{FAULT_KINDS, FaultKind, PartitionShape, Target, Variant};
@@ -55,9 +56,23 @@ pub(super) fn read_faults(
     let optional = fields.get("optional").map(|node| read_optional(node, reader));
     let optional = optional.unwrap_or_default();
     let has_interruptions = fields.flag(INTERRUPTIONS, reader)?;
-    let schedule = FaultSchedule { between, at_once, spares, at_leader, has_interruptions, kinds, lasting, optional };
+    let has_bare_quorums = fields.flag(BARE_QUORUMS, reader)?;
+    let schedule = FaultSchedule {
+        between,
+        at_once,
+        spares,
+        at_leader,
+        has_interruptions,
+        has_bare_quorums,
+        kinds,
+        lasting,
+        optional,
+    };
     if has_interruptions && let Some(choice) = fields.get(INTERRUPTIONS) {
         check_interruptions(&schedule, choice, cluster.subject, reader);
+    }
+    if has_bare_quorums && let Some(choice) = fields.get(BARE_QUORUMS) {
+        check_bare_quorums(&schedule, choice, cluster, reader);
     }
     check_spares(&schedule, node, reader);
     if let Some(choice) = fields.get(SILENT)
@@ -159,6 +174,25 @@ fn check_interruptions(schedule: &FaultSchedule, node: &Node, subject: Option<&S
     } else if !variants().any(can_interrupt) {
         let error = Mistake::new(node.place, "the campaign has no kind of fault that can interrupt another");
         reader.note(error.help("add `crash`, `pause` or `partition` to `kinds`"));
+    }
+}
+
+/// Refuses `bare_quorums` where they have no effect, or where the crashes would destroy the data.
+fn check_bare_quorums(schedule: &FaultSchedule, node: &Node, cluster: &Cluster<'_>, reader: &mut Reader) {
+    let has_room = |kind: &FaultKind| {
+        let has_fixed_node = kind.target.as_ref().map_or(!schedule.at_leader, |target| *target != Target::Leader);
+        let is_quiet_restart =
+            kind.quiet_ms >= BARE_QUORUM_QUIET_MS && kind.variants.iter().any(|it| can_restart_one(*it));
+        has_fixed_node && kind.when.is_none() && is_quiet_restart
+    };
+    if cluster.members.len() < 3 || !cluster.subject.is_some_and(Subject::has_equal_nodes_with_disks) {
+        let message =
+            format!("`{BARE_QUORUMS}` needs a subject with at least three nodes, with disks and without roles");
+        reader.note(Mistake::new(node.place, message).help("remove the key"));
+    } else if !schedule.kinds.iter().any(has_room) {
+        let error = Mistake::new(node.place, "no restart of a single node has the quiet time for a bare quorum");
+        let quiet = show_ms(BARE_QUORUM_QUIET_MS);
+        reader.note(error.help(format!("add `power-cut: {{nodes: one, for: 500ms, quiet: {quiet}}}` to `kinds`")));
     }
 }
 

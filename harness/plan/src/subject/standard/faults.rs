@@ -5,7 +5,9 @@ use std::fmt;
 
 use hearsay_workloads::COMMAND;
 
-use super::{CampaignShape, FaultPattern, Needs};
+use super::patterns::mixed;
+use super::{CampaignShape, ExtraFaults, FaultPattern, Needs};
+use crate::schedule::BARE_QUORUM_QUIET_MS;
 use crate::subject::behavior::Survived;
 use crate::subject::{Purpose, Subject};
 
@@ -28,7 +30,16 @@ pub(crate) fn can_interrupt(subject: &Subject) -> bool {
     subject.changes_members() || subject.faults.values().any(|fault| fault.purpose != Purpose::Fault)
 }
 
+/// Returns whether the standard campaign of a subject can have bare quorums.
+pub(crate) fn can_have_bare_quorums(subject: &Subject, workload: &str) -> bool {
+    subject.nodes > 2 && subject.has_equal_nodes_with_disks() && stores_data(workload) && subject.maelstrom().is_none()
+}
+
 impl Subject {
+    pub(crate) fn has_equal_nodes_with_disks(&self) -> bool {
+        self.roles.is_empty() && !self.is_in_memory()
+    }
+
     pub(super) fn changes_members(&self) -> bool {
         [Survived::Join, Survived::Retire, Survived::Replace].iter().any(|change| change.applies_to(self))
     }
@@ -55,6 +66,12 @@ impl Faults {
 
         let pattern = shape.pattern.unwrap_or(FaultPattern::Mixed);
         let mut faults = pattern.faults(subject, workload, needs, shape.focus);
+        shape.extra_faults.unwrap_or(ExtraFaults::None).add_to(&mut faults);
+        if shape.has_bare_quorums {
+            faults.add_bare_quorums(subject, shape);
+        }
+        let plain = mixed(subject, workload, needs);
+        faults.optional = faults.names().filter(|kind| !plain.has(kind)).map(str::to_owned).collect();
         if stores_data(workload) && subject.is_in_memory() {
             faults.keep_data_in_memory(subject.nodes, quiet_s);
         }
@@ -98,6 +115,22 @@ impl Faults {
 
     pub(super) fn has(&self, kind: &str) -> bool {
         self.names().any(|name| name == kind)
+    }
+
+    /// Adds the restarts that have room for a bare quorum. A failing disk gets that room too.
+    fn add_bare_quorums(&mut self, subject: &Subject, shape: &CampaignShape) {
+        let quiet = format!("quiet: {BARE_QUORUM_QUIET_MS}ms, weight: 0");
+        let mut restarts = vec![("crash", "[200ms, 600ms]"), ("power-cut", "[200ms, 600ms]")];
+        restarts.extend(self.has("failing-disk").then_some(("failing-disk", "[1s, 2s]")));
+        for (kind, length) in restarts.into_iter().filter(|(kind, _)| !shape.rules_out(kind)) {
+            self.add(kind, format!("nodes: one, for: {length}, {quiet}"));
+            self.seconds += 12;
+        }
+        if subject.faults.values().any(|fault| fault.purpose == Purpose::Maintenance) && !self.has("slow-disk") {
+            self.add("slow-disk", "nodes: all, sync: [20ms, 200ms], for: [1s, 2s], weight: 0");
+            self.seconds += 2;
+        }
+        self.settings.push("bare_quorums: true".to_owned());
     }
 
     /// Replaces the restarts with those that a system survives without files: one node at a time, which

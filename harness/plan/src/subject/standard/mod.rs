@@ -11,14 +11,14 @@ use hearsay_checkers::depends_on_sessions;
 use hearsay_workloads::COMMAND;
 
 use self::faults::Faults;
-pub(crate) use self::faults::can_interrupt;
+pub(crate) use self::faults::{can_have_bare_quorums, can_interrupt};
 pub(crate) use self::load::{KeyPattern, client_counts, value_sizes};
 pub use self::omissions::Omission;
 use super::Subject;
-pub(crate) use super::fault_pattern::FaultPattern;
+pub(crate) use super::fault_pattern::{ExtraFaults, FaultPattern};
 use super::load::has_key;
 use super::swarm::DELETE;
-pub(crate) use super::swarm::INTERRUPTIONS;
+pub(crate) use super::swarm::{BARE_QUORUMS, INTERRUPTIONS};
 use crate::bounds::CONVERGE_WITHIN_DEFAULT_MS;
 
 /// The ways in which one run differs from the plain standard campaign, which is the default.
@@ -31,7 +31,9 @@ pub(crate) struct CampaignShape {
     pub(crate) pattern: Option<FaultPattern>,
     /// The index of the node that a pattern hits again and again.
     pub(crate) focus: u16,
+    pub(crate) extra_faults: Option<ExtraFaults>,
     pub(crate) has_interruptions: bool,
+    pub(crate) has_bare_quorums: bool,
     pub(crate) clients: Option<u32>,
     pub(crate) keys: KeyPattern,
     pub(crate) has_cold_keys: bool,

@@ -6,7 +6,7 @@
 use hearsay_workloads::COMMAND;
 
 use super::faults::{Faults, has_power_cuts};
-use super::{FaultPattern, Needs};
+use super::{CampaignShape, ExtraFaults, FaultPattern, Needs};
 use crate::subject::Subject;
 
 /// Lossy links leave a write on few replicas, where only some reads see it. They overlap no other
@@ -103,13 +103,61 @@ impl FaultPattern {
         if subject.nodes == 1 {
             faults.remove(|kind| matches!(kind, "partition" | "links"));
         }
-        faults.optional.extend(faults.names().filter(|kind| !plain.has(kind)).map(str::to_owned).collect::<Vec<_>>());
         faults
+    }
+
+    /// Returns whether the pattern leaves out restarts on purpose, because they can undo the damage of other faults.
+    pub(crate) fn omits_restarts(self) -> bool {
+        matches!(self, FaultPattern::PartialPartitions | FaultPattern::Flapping)
+    }
+}
+
+impl ExtraFaults {
+    /// Returns the choices that a subject's promises cover, beginning with the default.
+    pub(crate) fn suitable(subject: &Subject, workload: &str) -> Vec<ExtraFaults> {
+        let patterns = FaultPattern::suitable(subject, workload);
+        let mut choices = vec![ExtraFaults::None];
+        for (extra, pattern) in
+            [(ExtraFaults::Connections, FaultPattern::UnreliableLinks), (ExtraFaults::Disks, FaultPattern::DyingDisks)]
+        {
+            if patterns.contains(&pattern) && !subject.swarm.excludes(&pattern.to_string()) {
+                choices.push(extra);
+            }
+        }
+        choices
+    }
+
+    /// Returns whether the faults add nothing to a pattern, or would defeat its purpose.
+    pub(crate) fn conflicts_with(self, pattern: FaultPattern, shape: &CampaignShape) -> bool {
+        let source = match self {
+            ExtraFaults::None => return false,
+            ExtraFaults::Connections => FaultPattern::UnreliableLinks,
+            ExtraFaults::Disks if pattern.omits_restarts() => return true,
+            ExtraFaults::Disks => FaultPattern::DyingDisks,
+        };
+        pattern == source || shape.rules_out(&source.to_string())
+    }
+
+    pub(super) fn add_to(self, faults: &mut Faults) {
+        match self {
+            ExtraFaults::None => {}
+            ExtraFaults::Connections => {
+                faults.add("lost-replies", "for: [2s, 4s], weight: 0");
+                faults.add("connection-reset", "for: [2s, 4s], at_least: 2, weight: 0");
+                faults.seconds += 10;
+            }
+            ExtraFaults::Disks => {
+                faults.add("slow-disk", "nodes: all, sync: [20ms, 200ms], for: [3s, 5s], weight: 0");
+                faults.add("failing-disk", "nodes: one, for: [1s, 2s], weight: 0");
+                faults.add("power-cut", "nodes: all, for: [100ms, 600ms], weight: 0");
+                faults.seconds += 8;
+            }
+        }
     }
 }
 
 /// Returns the faults of the plain shape, with at least one pause for each role.
-fn mixed(subject: &Subject, workload: &str, needs: Needs) -> Faults {
+pub(super) fn mixed(subject: &Subject, workload: &str, needs: Needs) -> Faults {
     let roles = subject.roles.iter().filter(|(_, role)| !role.job).count().max(1) as u64;
     if subject.nodes > 1 && needs.stale_replicas() {
         return for_stale_replicas(needs, roles);

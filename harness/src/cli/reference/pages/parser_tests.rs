@@ -456,6 +456,8 @@ fn the_campaign_and_fault_tables_match_the_parser() {
     documents.push(changed(&on_subject, with_faults(without_target, 0)));
     let interruptible = json!([{"custom": {"name": "redis", "for": "1s"}}, {"crash": sized}]);
     documents.push(changed(&on_subject, with_faults(interruptible, 0)));
+    let with_room = json!([{"crash": {"nodes": "one", "for": "1s", "quiet": "7s"}}]);
+    documents.push(changed(&on_subject, with_faults(with_room, 0)));
     documents.push(changed(&base, json!({"forbidden_logs": ["panic"]})));
 
     for definition in hearsay_workloads::DEFINITIONS.iter().filter(|definition| definition.section.name != "maelstrom")
