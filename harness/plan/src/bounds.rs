@@ -40,3 +40,5 @@ const _: () = assert!(BROADCASTS_MAX + 2_000 < hearsay_core::dissemination::INBO
 
 /// The maximum of `cold_keys`.
 pub(crate) const COLD_KEYS_MAX: u64 = 10_000;
+/// The quiet time that a restart needs to get a bare quorum.
+pub(crate) const BARE_QUORUM_QUIET_MS: u64 = 7_000;

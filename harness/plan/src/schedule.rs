@@ -39,10 +39,11 @@ use rand::{Rng, RngExt};
 
 use super::Phases;
 use super::ring::assign_members;
+use crate::bounds::BARE_QUORUM_QUIET_MS;
 use crate::campaign::{Campaign, FAULTS_MAX, FaultKind, FaultSchedule, Span, Variant, expects_convergence};
 use crate::targets::Cluster;
 use crate::{Fault, PacketChoice, PlannedFault};
-pub(crate) use bare_quorums::{BARE_QUORUM_QUIET_MS, add_bare_quorums, can_restart_one};
+pub(crate) use bare_quorums::add_bare_quorums;
 pub(crate) use interruptions::add_interruptions;
 pub(crate) use repairs::isolate_restored_nodes;
 pub use repairs::separates_nodes;

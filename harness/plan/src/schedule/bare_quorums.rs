@@ -17,17 +17,17 @@ use hearsay_faults::{FaultName, Size, Variant};
 use hearsay_workloads::stream;
 use rand::seq::SliceRandom;
 
+use crate::bounds::BARE_QUORUM_QUIET_MS;
 use crate::campaign::{Campaign, FAULTS_MAX, FaultSchedule};
 use crate::ring::Members;
 use crate::subject::Purpose;
+use crate::targets::restarted_node;
 use crate::{Fault, Plan, PlannedFault, Subject};
 
-/// The time for which each minority is down while the restarted node runs.
-const OUTAGE_MS: u64 = 3_000;
-/// The time between these outages and any other fault.
+/// The time between the added outages and any other fault.
 const GAP_MS: u64 = 1_000;
-/// The quiet time that leaves room for the outages of two restarts in a row.
-pub(crate) const BARE_QUORUM_QUIET_MS: u64 = 2 * OUTAGE_MS + GAP_MS;
+/// The time for which each minority is down while the restarted node runs. Two restarts in a row share their quiet time.
+const OUTAGE_MS: u64 = (BARE_QUORUM_QUIET_MS - GAP_MS) / 2;
 /// The time at which the maintenance commands begin, within the first outage.
 const COMMANDS_FROM_MS: u64 = 2_000;
 const COMMANDS_MAX: usize = 2;
@@ -35,20 +35,6 @@ const COMMANDS_MAX: usize = 2;
 const SYNC_MS: u64 = 150;
 /// The number of faults that one restart can need.
 const ADDED_MAX: usize = 3 + COMMANDS_MAX;
-
-/// Returns whether a fault can restart a single node that keeps its disk.
-pub(crate) fn can_restart_one(variant: Variant) -> bool {
-    let sample = variant.draw(3, &mut stream(0, "fault-sample", 0));
-    restarted_node(&sample).is_some()
-}
-
-fn restarted_node(fault: &Fault) -> Option<NodeId> {
-    let keeps_disk = matches!(fault.kind(), "crash" | "power-cut" | "leave" | "failing-disk" | "full-disk");
-    match fault.processes()[..] {
-        [node] if keeps_disk && fault.empties().is_empty() => Some(node),
-        _ => None,
-    }
-}
 
 /// Adds the outages to each restart of a single node that has room for them, if the campaign asks for that.
 pub(crate) fn add_bare_quorums(plan: &mut Plan, campaign: &Campaign) {

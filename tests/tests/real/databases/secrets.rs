@@ -3,9 +3,8 @@
 use std::fs;
 use std::path::Path;
 use std::process::Stdio;
-use std::time::Duration;
 
-use hearsay_tests::{ProcessOutput, TestDirectory, require};
+use hearsay_tests::{ProcessOutput, TestDirectory, require, wait_for};
 
 use super::clients::read_text;
 
@@ -108,15 +107,11 @@ fn the_store_has_no_secret_while_a_run_could_be_killed() {
     command.env("CI_TOKEN", "made-up-inherited").stdout(Stdio::piped()).stderr(Stdio::piped());
     let run = command.spawn().unwrap();
 
-    let has_written = (0..600).any(|_| {
-        std::thread::sleep(Duration::from_millis(100));
-        place.path().join("written").exists()
-    });
+    wait_for("the check to write its files", || place.path().join("written").exists().then_some(()));
     assert_no_secret(&place.path().join("store"));
     place.file("examined", "");
     ProcessOutput::from(run.wait_with_output().unwrap()).expect_code(1);
 
-    assert!(has_written);
     assert_eq!(read_text(&place.latest().join("output/notes")).trim(), "[redacted]");
     assert!(place.latest().join("data/n1/binary").exists());
     assert_no_secret(&place.path().join("store"));

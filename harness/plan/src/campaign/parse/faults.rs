@@ -8,13 +8,12 @@ use super::ring::check_spares;
 use super::target::Entry;
 use super::when::trigger_problem;
 use crate::Subject;
-use crate::bounds::FAULTS_MAX;
+use crate::bounds::{BARE_QUORUM_QUIET_MS, FAULTS_MAX};
 use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
-use crate::schedule::{BARE_QUORUM_QUIET_MS, can_restart_one};
 use crate::subject::Purpose;
 use crate::subject::standard::{BARE_QUORUMS, INTERRUPTIONS};
-use crate::targets::{Cluster, count, has_random_zone};
+use crate::targets::{Cluster, can_restart_one, count, has_random_zone};
 use hearsay_faults::reading::{DURATION_MAX_MS, Key, Mistake, Node, Place, Reader, Span, Value, show_ms};
 use hearsay_faults::{FAULT_KINDS, FaultKind, PartitionShape, Target, Variant};
 
@@ -181,8 +180,8 @@ fn check_interruptions(schedule: &FaultSchedule, node: &Node, subject: Option<&S
 fn check_bare_quorums(schedule: &FaultSchedule, node: &Node, cluster: &Cluster<'_>, reader: &mut Reader) {
     let has_room = |kind: &FaultKind| {
         let has_fixed_node = kind.target.as_ref().map_or(!schedule.at_leader, |target| *target != Target::Leader);
-        let is_quiet_restart =
-            kind.quiet_ms >= BARE_QUORUM_QUIET_MS && kind.variants.iter().any(|it| can_restart_one(*it));
+        let is_quiet_restart = kind.quiet_ms >= BARE_QUORUM_QUIET_MS
+            && kind.variants.iter().any(|it| can_restart_one(*it, cluster.members.len() as u16));
         has_fixed_node && kind.when.is_none() && is_quiet_restart
     };
     if cluster.members.len() < 3 || !cluster.subject.is_some_and(Subject::has_equal_nodes_with_disks) {

@@ -7,7 +7,7 @@ use hearsay_workloads::COMMAND;
 
 use super::patterns::mixed;
 use super::{CampaignShape, ExtraFaults, FaultPattern, Needs};
-use crate::schedule::BARE_QUORUM_QUIET_MS;
+use crate::bounds::BARE_QUORUM_QUIET_MS;
 use crate::subject::behavior::Survived;
 use crate::subject::{Purpose, Subject};
 
