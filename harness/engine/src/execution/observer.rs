@@ -262,7 +262,8 @@ impl<'a> Observer<'a> {
             Reply::Items(_) if scope.is_some() && was_serving && !self.state.borrow().is_serving(Node(node.0)) => {
                 return Ok(false);
             }
-            Reply::Items(items) => {
+            Reply::Items(mut items) => {
+                self.omit_optional_elements(&mut items);
                 let (added, removed) = match scope {
                     Some(_) => self.state.borrow().difference_in(Node(node.0), &names, items),
                     None => self.state.borrow().difference(Node(node.0), items),

@@ -92,3 +92,43 @@ fn maintenance_that_fails_on_a_healthy_cluster_is_not_excused() {
     let (_, output) = run("faults: {flush: {inject: ['false'], purpose: maintenance}}", campaign);
     output.expect_code(2).expect_output("(flush) did not take effect");
 }
+
+#[test]
+fn only_eventual_requires_the_nodes_to_agree_on_an_indeterminate_add() {
+    require!(python);
+
+    // Reads through n2 never return every tenth element, whose add gets the answer in the first argument.
+    let client = r#"
+import json, sys
+for line in sys.stdin:
+    request = json.loads(line)
+    is_stranded = lambda element: request["key"].startswith("k") and element % 10 == 0
+    with open(request["key"] + ".set", "a+") as file:
+        if request["op"] == "add":
+            file.write(f"{request['value']}\n")
+            answer = json.loads(sys.argv[1]) if is_stranded(request["value"]) else {"ok": None}
+        else:
+            file.seek(0)
+            answer = {"ok": [it for it in map(int, file) if not (is_stranded(it) and request["address"].endswith(".2"))]}
+    print(json.dumps(answer), flush=True)
+"#;
+    let run = |model: &str, answer: &str| {
+        let place = TestDirectory::new();
+        place.file("client.py", client);
+        place.file("answer.sh", &format!("exec python3 client.py '{answer}'"));
+        let subject =
+            "subject: store\nstart: [sleep, '600']\nready: {run: ['true']}\nclient: {program: [sh, answer.sh]}";
+        place.file("store.yaml", &format!("{subject}\npromises: {{set: {model}}}"));
+        place.file(
+            "test.yaml",
+            "campaign: test\nsubject: store.yaml\nworkload: {set: {keys: 1, clients: 2, rate: 40, cold_keys: 0}}\n\
+             phases: {warmup: 3s, faults: 3s, healed: 1s, converge_within: 2s}\n\
+             faults: {between: 1s, kinds: [crash: {nodes: one, for: 500ms, weight: 0}]}",
+        );
+        place.run_line("run test.yaml --seed 1")
+    };
+    let indeterminate = r#"{"unknown": "no answer"}"#;
+    run("set", indeterminate).expect_code(0);
+    run("eventual", indeterminate).expect_output("`replicas-differ`");
+    run("set", r#"{"ok": null}"#).expect_output("`replicas-differ`");
+}

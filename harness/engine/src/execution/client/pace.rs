@@ -58,6 +58,8 @@ pub(crate) struct PaceState {
     pub(crate) unready: BTreeSet<NodeId>,
     pub(crate) servers: Vec<NodeId>,
     pub(crate) revisits: Revisits,
+    /// The elements or amounts of the adds whose outcome is unknown.
+    pub(crate) indeterminate_adds: BTreeSet<u64>,
     pub(crate) open_operations: u64,
     pub(crate) successes: u64,
 }

@@ -10,6 +10,7 @@ use std::collections::VecDeque;
 use hearsay_checkers::{EventType, Outcome, ProcessId};
 use hearsay_core::NodeId;
 use hearsay_plan::PlannedOperation;
+use hearsay_workloads::Action;
 
 use super::failover::Failover;
 use super::pace::{Pace, RETRY_INTERVAL};
@@ -31,6 +32,8 @@ pub struct Schedule {
     pace: Option<(Pace, u32)>,
     /// The node and the start of the latest operation.
     latest: Option<(NodeId, u64)>,
+    /// The element or the amount of the latest operation, if it is an add.
+    latest_add: Option<u64>,
     past_reads: PastReads,
     detour_ns: [u64; 2],
     /// Whether the pace counts the latest operation as open.
@@ -79,6 +82,7 @@ impl Schedule {
             skipped: 0,
             failover: None,
             pace: None,
+            latest_add: None,
             latest: None,
             past_reads: PastReads::default(),
             detour_ns: [0; 2],
@@ -127,6 +131,10 @@ impl Schedule {
                 pace.avoid_unready(&mut operation);
             }
             self.latest = Some((operation.node, now));
+            self.latest_add = match operation.action {
+                Action::Add { value, .. } | Action::Update { value, .. } => Some(value),
+                _ => None,
+            };
             return Due::Now(operation);
         }
     }
@@ -169,6 +177,9 @@ impl Schedule {
             pace.revisits.note_success(&mut self.past_reads, node, (kind == "read").then_some(key), now);
             let served = pace.served.entry(node).or_default();
             *served = started.max(*served);
+        }
+        if outcome == Outcome::Info {
+            pace.indeterminate_adds.extend(self.latest_add);
         }
         // A step may be meant to fail.
         if self.step.is_none() {

@@ -7,6 +7,7 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
 use hearsay_plan::Plan;
 
@@ -67,6 +68,16 @@ impl Observer<'_> {
         let Collections { has_served, has_standby, .. } = &self.collections;
         let find_standby = || allows_standbys(self.plan) && has_served.borrow().values().any(|has_served| !has_served);
         checks_agreement(self.plan) && !has_standby.get_or_init(find_standby)
+    }
+
+    /// Removes the elements of indeterminate adds from the answer to a poll, unless the nodes must agree on them. The
+    /// models of sets other than `eventual` let such an element stay on one replica forever.
+    pub(super) fn omit_optional_elements(&self, items: &mut Vec<Item>) {
+        let Some(pace) = self.environment.pace() else { return };
+        if allows_standbys(self.plan) {
+            let state = pace.state();
+            items.retain(|item| !matches!(item, Item::Value(_, element) if state.indeterminate_adds.contains(element)));
+        }
     }
 
     /// Adds some sets or counters to every poll, in place of those of the previous call.
