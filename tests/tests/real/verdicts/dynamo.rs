@@ -112,23 +112,25 @@ for line in sys.stdin:
             answer = {"ok": [it for it in map(int, file) if not (is_stranded(it) and request["address"].endswith(".2"))]}
     print(json.dumps(answer), flush=True)
 "#;
-    let run = |model: &str, answer: &str| {
+    let run = |model: &str, answer: &str, keys: &str| {
         let place = TestDirectory::new();
         place.file("client.py", client);
         place.file("answer.sh", &format!("exec python3 client.py '{answer}'"));
         let subject =
             "subject: store\nstart: [sleep, '600']\nready: {run: ['true']}\nclient: {program: [sh, answer.sh]}";
         place.file("store.yaml", &format!("{subject}\npromises: {{set: {model}}}"));
-        place.file(
-            "test.yaml",
-            "campaign: test\nsubject: store.yaml\nworkload: {set: {keys: 1, clients: 2, rate: 40, cold_keys: 0}}\n\
-             phases: {warmup: 3s, faults: 3s, healed: 1s, converge_within: 2s}\n\
-             faults: {between: 1s, kinds: [crash: {nodes: one, for: 500ms, weight: 0}]}",
-        );
+        place.file("test.yaml", &format!("campaign: test\nsubject: store.yaml\n{keys}"));
         place.run_line("run test.yaml --seed 1")
     };
+    let campaign = "workload: {set: {keys: 1, clients: 2, rate: 40, cold_keys: 0}}\n\
+        phases: {warmup: 3s, faults: 3s, healed: 1s, converge_within: 2s}\n\
+        faults: {between: 1s, kinds: [crash: {nodes: one, for: 500ms, weight: 0}]}";
+    let scenario = "workload: {set: {}}\nphases: {converge_within: 2s}\n\
+        steps: [add: {key: kx, value: 1}, add: {key: kx, value: 10, outcome: any}, wait: 3s,\n  \
+          crash: {target: n3, for: 500ms}, wait: 4s, crash: {target: n1, for: 500ms}, read: {key: kx, via: n1}]";
     let indeterminate = r#"{"unknown": "no answer"}"#;
-    run("set", indeterminate).expect_code(0);
-    run("eventual", indeterminate).expect_output("`replicas-differ`");
-    run("set", r#"{"ok": null}"#).expect_output("`replicas-differ`");
+    run("set", indeterminate, campaign).expect_code(0);
+    run("set", indeterminate, scenario).expect_code(0);
+    run("eventual", indeterminate, campaign).expect_output("`replicas-differ`");
+    run("set", r#"{"ok": null}"#, campaign).expect_output("`replicas-differ`");
 }

@@ -9,6 +9,7 @@ use hearsay_checkers::gossip::Item;
 use hearsay_core::NodeId;
 use hearsay_faults::{Endpoint, Fault, HarnessResult};
 use hearsay_plan::steps::{Inspection, IntendedOutcome, Operation, PRELOADED, Step, Task, is_read};
+use hearsay_workloads::Action;
 use serde_json::{Value, json};
 
 use super::Effect;
@@ -108,6 +109,17 @@ impl<'a> Sender<'a> {
         }
     }
 
+    /// Tells the polls whether the outcome of an add is unknown. A later attempt of the same step may succeed.
+    fn note_add(&self, action: &Action, kind: EventType) {
+        let (Action::Add { value, .. } | Action::Update { value, .. }) = action else { return };
+        let Some(pace) = self.context.environment.pace() else { return };
+        if kind == EventType::Info {
+            pace.state().indeterminate_adds.insert(*value);
+        } else if kind == EventType::Ok {
+            pace.state().indeterminate_adds.remove(value);
+        }
+    }
+
     async fn send(&self, operation: &Operation, to: (u64, NodeId), is_repeated: bool) -> HarnessResult<Attempt> {
         use IntendedOutcome::{Accepted, Any, Error, Refused, Unacknowledged};
         let Operation { verb, action, outcome, returns, .. } = operation;
@@ -120,6 +132,7 @@ impl<'a> Sender<'a> {
             return Ok((Effect::Missed(format!("the request was not sent: {}", shortened(&reason))), true));
         }
         let response = self.perform(operation, to).await?;
+        self.note_add(action, response.kind);
         let StepResponse { kind, function, value, error } =
             if verb == "scan" { response.with_rows_as_map() } else { response };
         let error = error.as_deref().unwrap_or("no reason was given");
