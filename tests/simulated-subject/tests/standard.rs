@@ -35,7 +35,9 @@ fn the_standard_campaign_passes_correct_stores() {
 
 #[test]
 fn the_standard_campaign_catches_each_bug() {
-    let bugs = Bug::value_variants().to_vec();
+    // Each campaign takes several seconds, so only the nightly run has every bug.
+    let step = if hearsay_soak::is_quick() { 4 } else { 1 };
+    let bugs = Vec::from_iter(Bug::value_variants().iter().copied().step_by(step));
     let is_caught = |bug: &Bug| {
         let scores = (1..=SEEDS_MAX).map(|seed| Score::of(brief_case(seed, BugChoice::Only(*bug))).unwrap());
         scores.filter(|score| score.had_effect).take(ATTEMPTS).any(|score| score.is_violation())
