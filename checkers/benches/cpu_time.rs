@@ -15,15 +15,16 @@ mod usage;
 
 use std::fs::{self, File};
 use std::hint::black_box;
-use std::io::{BufReader, BufWriter, Read, Write};
+use std::io::{BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use database::{Isolation, Shape, edn, plume, simulate};
-use hearsay_checkers::import::{ImportOptions, read_recording, read_transactions};
-use hearsay_checkers::stream::judge_jsonl;
+use hearsay_checkers::History;
+use hearsay_checkers::import::{ImportOptions, Settings, read_recording, read_transactions};
+use hearsay_checkers::stream::{Reader, Request, check_stream};
 use hearsay_checkers::transactions::TransactionHistory;
-use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, find, registers_from_jsonl};
+use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, judge};
 use usage::{cpu_seconds, peak_mb};
 
 const LISTS: Shape = Shape {
@@ -205,9 +206,10 @@ fn measure(row: &Row, path: &Path) {
     let spent = if let Measured::Stream = row.measured
         && let Some(model) = row.model
     {
-        let open = || File::open(path).map(|file| BufReader::with_capacity(1 << 18, file));
-        let checked = judge_jsonl(open, &[model], &CheckOptions::default()).expect("the history is valid");
-        for verdict in &checked.verdicts {
+        let open = &mut || File::open(path).map(|file| Box::new(file) as Box<dyn Read>);
+        let checked =
+            check_stream(open, file_bytes(path), &Settings::default(), &[model.to_owned()], &CheckOptions::default());
+        for verdict in &checked.expect("the history is valid").judged.verdicts {
             holds(verdict);
         }
         cpu_seconds() - begun
@@ -215,7 +217,7 @@ fn measure(row: &Row, path: &Path) {
         let case = read(row, path);
         let read_s = cpu_seconds() - begun;
         if let Some(model) = row.model {
-            holds(&(find(model).expect("the model exists").check)(&case, &CheckOptions::default()));
+            holds(&judge(&case, &[model], &CheckOptions::default()).expect("the model exists")[0]);
         }
         let all_s = cpu_seconds() - begun;
         if row.measured == Measured::Read { all_s } else { all_s - read_s }
@@ -233,8 +235,10 @@ fn read(row: &Row, path: &Path) -> Case {
     let file = File::open(path).expect("the input file exists");
     match row.input {
         Input::Jsonl(..) | Input::StaleReads(..) | Input::LaggingReplicas(..) => {
-            let reader = BufReader::with_capacity(1 << 18, file);
-            Case { registers: Some(registers_from_jsonl(reader).expect("the history is valid")), ..Case::default() }
+            let settings = Settings::default();
+            let reader =
+                Reader::new(&settings).file("", file_bytes(path), || File::open(path).expect("the file exists"));
+            reader.check_or_load(&Request::default(), &CheckOptions::default).expect("the history is valid").case
         }
         Input::Plume(_) => {
             let (_, transactions) = read_transactions(file, None).expect("the file is valid").expect("transactions");
@@ -242,10 +246,14 @@ fn read(row: &Row, path: &Path) -> Case {
         }
         Input::Edn(_) => {
             let recording = read_recording(file, &ImportOptions::default()).expect("the file is valid");
-            let transactions = TransactionHistory::from_recording(&recording).expect("transactions");
+            let transactions = TransactionHistory::of(&History::of(&recording)).expect("transactions");
             Case { transactions, ..Case::default() }
         }
     }
+}
+
+fn file_bytes(path: &Path) -> u64 {
+    fs::metadata(path).expect("the input file exists").len()
 }
 
 fn count_lines(path: &Path) -> usize {

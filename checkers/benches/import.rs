@@ -9,7 +9,7 @@ use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use hearsay_checkers::export::{ExportFormat, write_recording};
 use hearsay_checkers::import::{ImportOptions, read_recording, stream_records};
 use hearsay_checkers::record::{Datum, Process, Record, Recording};
-use hearsay_checkers::{Event, EventType, registers_from_jsonl};
+use hearsay_checkers::{Event, EventType, read_jsonl};
 
 mod histories;
 
@@ -80,7 +80,7 @@ fn json_parsers(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("json-parsers");
     group.sample_size(10).warm_up_time(Duration::from_millis(200)).measurement_time(Duration::from_secs(1));
     group.bench_function("own format, fast path", |bencher| {
-        bencher.iter(|| registers_from_jsonl(black_box(text.as_slice())).expect("the history is valid"));
+        bencher.iter(|| read_jsonl(black_box(text.as_slice())).expect("the history is valid"));
     });
     group.bench_function("own format, serde_json", |bencher| {
         bencher.iter(|| lines().filter(|line| serde_json::from_slice::<Event>(line).is_ok()).count());

@@ -9,31 +9,35 @@ use std::hint::black_box;
 use std::time::Duration;
 
 use criterion::{Criterion, criterion_group, criterion_main};
+use hearsay_checkers::import::Settings;
 use hearsay_checkers::search::{CasRegister, Ended, Limits, linearize};
-use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, Registers, find, read_jsonl, registers_from_jsonl};
+use hearsay_checkers::stream::{Reader, Request};
+use hearsay_checkers::{Budget, Case, CheckOptions, Judgement, judge};
 
 mod histories;
 
 use histories::{compare_and_set, jsonl};
 
 fn assert_holds(model: &str, case: &Case) {
-    let verdict = (find(model).expect("the model exists").check)(case, &CheckOptions::default());
+    let verdict = judge(case, &[model], &CheckOptions::default()).expect("the model exists").remove(0);
     assert_eq!(verdict.judgement, Judgement::Holds, "{:?}", verdict.explanation);
     black_box(verdict);
 }
 
-fn compact(text: &[u8]) -> Case {
-    Case { registers: Some(registers_from_jsonl(text).expect("the history is valid")), ..Case::default() }
+fn read(text: &[u8]) -> Case {
+    let settings = Settings::default();
+    let reader = Reader::new(&settings).file("", text.len() as u64, || text);
+    reader.check_or_load(&Request::default(), &CheckOptions::default).expect("the history is valid").case
 }
 
 fn one_key(c: &mut Criterion) {
     let text = jsonl(100_000, 1, 5, 0);
     let mut group = c.benchmark_group("one-key-100k");
     group.sample_size(20).warm_up_time(Duration::from_millis(500)).measurement_time(Duration::from_secs(3));
-    group.bench_function("parse", |b| b.iter(|| black_box(registers_from_jsonl(text.as_slice()).unwrap())));
-    let case = compact(&text);
+    group.bench_function("parse", |b| b.iter(|| black_box(read(&text))));
+    let case = read(&text);
     group.bench_function("linearizable", |b| b.iter(|| assert_holds("linearizable", &case)));
-    group.bench_function("parse-and-linearizable", |b| b.iter(|| assert_holds("linearizable", &compact(&text))));
+    group.bench_function("parse-and-linearizable", |b| b.iter(|| assert_holds("linearizable", &read(&text))));
     group.finish();
 }
 
@@ -42,7 +46,7 @@ fn hundred_keys(c: &mut Criterion) {
     group.sample_size(20).warm_up_time(Duration::from_millis(500)).measurement_time(Duration::from_secs(3));
     for (name, info) in [("parse-and-linearizable", 0), ("parse-and-linearizable-5-percent-info", 5)] {
         let text = jsonl(100_000, 100, 20, info);
-        group.bench_function(name, |b| b.iter(|| assert_holds("linearizable", &compact(&text))));
+        group.bench_function(name, |b| b.iter(|| assert_holds("linearizable", &read(&text))));
     }
     group.finish();
 }
@@ -65,7 +69,7 @@ fn compare_and_set_search(c: &mut Criterion) {
 fn sessions(c: &mut Criterion) {
     let mut group = c.benchmark_group("sessions-1M-10-clients");
     group.sample_size(10).warm_up_time(Duration::from_millis(1)).measurement_time(Duration::from_secs(1));
-    let case = compact(&jsonl(1_000_000, 100, 10, 0));
+    let case = read(&jsonl(1_000_000, 100, 10, 0));
     let models = [
         "monotonic-reads",
         "read-your-writes",
@@ -81,7 +85,7 @@ fn sessions(c: &mut Criterion) {
     group.finish();
     let mut group = c.benchmark_group("sessions-100k-10-clients");
     group.sample_size(10).warm_up_time(Duration::from_millis(1)).measurement_time(Duration::from_secs(1));
-    let case = compact(&jsonl(100_000, 100, 10, 0));
+    let case = read(&jsonl(100_000, 100, 10, 0));
     group.bench_function("causal-memory", |b| b.iter(|| assert_holds("causal-memory", &case)));
     group.finish();
 }
@@ -95,21 +99,10 @@ fn ten_million(c: &mut Criterion) {
         if text.is_empty() {
             text = jsonl(10_000_000, 1, 5, 0);
         }
-        b.iter(|| assert_holds("linearizable", &compact(&text)));
+        b.iter(|| assert_holds("linearizable", &read(&text)));
     });
     group.finish();
 }
 
-/// Benchmarks the non-compact `History` form, for comparison.
-fn with_names(c: &mut Criterion) {
-    let text = jsonl(100_000, 1, 5, 0);
-    let mut group = c.benchmark_group("one-key-100k-with-names");
-    group.sample_size(20).warm_up_time(Duration::from_millis(500)).measurement_time(Duration::from_secs(3));
-    group.bench_function("parse", |b| b.iter(|| black_box(read_jsonl(text.as_slice()).unwrap())));
-    let history = read_jsonl(text.as_slice()).unwrap();
-    group.bench_function("to-registers", |b| b.iter(|| black_box(Registers::from_history(&history))));
-    group.finish();
-}
-
-criterion_group!(benches, one_key, with_names, hundred_keys, compare_and_set_search, sessions, ten_million);
+criterion_group!(benches, one_key, hundred_keys, compare_and_set_search, sessions, ten_million);
 criterion_main!(benches);

@@ -14,6 +14,7 @@ use std::hint::black_box;
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use database::{Isolation, Shape, edn, history, plume, simulate};
+use hearsay_checkers::History;
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::transactions::TransactionHistory;
 use hearsay_checkers::{Case, CheckOptions, Judgement, judge};
@@ -38,7 +39,7 @@ fn holds(case: &Case, level: &str) {
 
 fn parsed(text: &str) -> Case {
     let recording = read_recording(black_box(text).as_bytes(), &ImportOptions::default()).unwrap();
-    let transactions = TransactionHistory::from_recording(&recording).unwrap();
+    let transactions = TransactionHistory::of(&History::of(&recording)).unwrap();
     Case { transactions, ..Case::default() }
 }
 

@@ -1,6 +1,7 @@
 //! Consistency checkers for histories of operations on distributed systems.
 //!
-//! A checker is a pure function from a [`Case`] to a [`Verdict`]. The verdict is `holds`,
+//! A checker is a pure function from a [`History`] and its context to a [`Verdict`]. A [`Case`] holds
+//! the sources of both. The verdict is `holds`,
 //! `violated` with a counterexample, or `unknown` with a [`Reason`]. Checkers share no code with
 //! the system that they check. [`checkers`] lists them, and [`judge`] runs them by name.
 //!
@@ -63,7 +64,7 @@
 //! | Directory | Contents |
 //! |---|---|
 //! | `util` | Hash tables, partial orders and text formatting |
-//! | `history` | Events, operations, and their compact forms |
+//! | `history` | The `History` that every model reads, and its sources |
 //! | `verdict` | Verdicts, reasons, options and budgets |
 //! | `checker` | The interface that every model implements, and code that models share |
 //! | `search` | The generic linearizability search, and the `Model` trait |
@@ -110,13 +111,12 @@ pub use cluster::final_state::READ_DIFFERS;
 pub use datatypes::locks::fenced_lock::doubt_fencing_tokens;
 pub use durability::{LOSS_KINDS, has_complete_final_polls, lost_writes};
 pub use formats::{dsl, export, import, jepsen_store};
+pub use history::History;
 pub use history::builder::{HistoryBuilder, HistoryError};
-pub use history::event::{Event, EventType, Function, History, Items, OpIndex, Operation, Outcome, ProcessId};
+pub use history::event::{Event, EventType, Function, Items, OpIndex, Operation, Outcome, ProcessId, RunHistory};
 pub use history::jsonl::{ReadError, read_jsonl};
 pub use history::recording as record;
 pub use history::recording::interpretation::NilReads;
-pub use history::registers::Registers;
-pub use history::registers::jsonl::registers_from_jsonl;
 pub use history::siblings::{SIBLINGS_MARKER, encode_siblings};
 pub use history::versions::ReportedVersions;
 pub use opportunities::{Opportunities, Opportunity, opportunities};

@@ -1,54 +1,31 @@
 //! The input of a checker: a history, and the observations that were made around it.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::history::event::{History, Operation, ProcessId};
+use crate::history::History;
+use crate::history::event::RunHistory;
 use crate::history::recording::Recording;
-use crate::history::recording::pairing::Operations;
-use crate::history::registers::{Clock, OPEN, Registers, SESSION_PROCESS_BASE, TEXT_VALUES};
 use crate::history::transactions::TransactionHistory;
-use crate::util::text::capitalized;
-use crate::verdict::Verdict;
-use crate::verdict::reason::{Inconclusive, Reason};
 
-/// The input of a check: the history, and observations of the cluster that produced it.
+/// The input of a check: a source of the history, and observations of the cluster that produced it.
 #[derive(Clone, Debug, Default)]
 pub struct Case {
-    /// The operations that clients performed.
-    pub history: History,
+    /// The log of a run. It has only numbers, so a run of another data type also needs `recording`.
+    pub history: RunHistory,
     /// The final contents of every node, if they were read.
     pub final_state: Option<FinalState>,
     /// The phases of the run, in order. Empty for imported histories.
     pub phases: Vec<Phase>,
     /// The intervals in which faults were active.
     pub faults: Vec<FaultWindow>,
-    /// The transactions, for a history of transactions.
+    /// Transactions that were read without their events.
     pub transactions: Option<TransactionHistory>,
-    /// The records with arbitrary values, which models of data types other than registers use.
+    /// The records of an imported file, with arbitrary values.
     pub recording: Option<Recording>,
-    /// The register operations in compact form. If set, they take precedence over the other forms.
-    pub registers: Option<Registers>,
-}
-
-/// The reason why a case has no operations that a register model can check.
-#[derive(Clone, Debug)]
-pub(crate) struct NoRegisters(pub(crate) Inconclusive);
-
-impl NoRegisters {
-    fn not_applicable(message: impl Into<String>) -> NoRegisters {
-        NoRegisters(Inconclusive::new(Reason::NotApplicable, message))
-    }
-
-    fn collections() -> NoRegisters {
-        NoRegisters::not_applicable("The history has set or counter operations, not register operations.")
-    }
-
-    pub(crate) fn verdict(&self, checker: &str) -> Verdict {
-        Verdict::new(checker).inconclusive(self.0.clone())
-    }
+    /// A history that was built while its file was read.
+    pub streamed: Option<History<'static>>,
 }
 
 impl Case {
@@ -57,45 +34,20 @@ impl Case {
         !self.phases.is_empty()
     }
 
-    /// Pairs the records of the recording into operations.
-    pub(crate) fn recorded_operations(&self) -> Result<Operations<'_>, Inconclusive> {
-        let Some(recording) = &self.recording else {
-            let message = "This model needs a history of general operations and values, and the input has none.";
-            return Err(Inconclusive::new(Reason::NotApplicable, message));
-        };
-        recording.operations().map_err(|error| {
-            let problem = capitalized(&error.to_string());
-            Inconclusive::new(Reason::Malformed, format!("{problem}, so the history cannot be checked."))
-        })
-    }
-
-    /// Returns the register operations from the first form that is present: the compact form, the
-    /// history, or the recording.
-    pub(crate) fn registers(&self) -> Result<Cow<'_, Registers>, NoRegisters> {
-        match (&self.registers, &self.recording) {
-            (Some(registers), _) => Ok(Cow::Borrowed(registers)),
-            _ if self.history.has_collections => Err(NoRegisters::collections()),
-            (None, Some(recording)) if self.history.operations.is_empty() => {
-                let registers = Registers::from_recording(recording);
-                registers.map(Cow::Owned).map_err(|reason| {
-                    NoRegisters::not_applicable(format!(
-                        "The history does not consist of register operations: {reason}."
-                    ))
-                })
-            }
-            (None, _) => Ok(Cow::Owned(Registers::from_history(&self.history))),
+    /// Returns the history with all of its values.
+    pub(crate) fn to_history(&self) -> Cow<'_, History<'_>> {
+        match (&self.streamed, &self.transactions, &self.recording) {
+            (Some(history), ..) => Cow::Borrowed(history),
+            (None, Some(transactions), _) => Cow::Owned(History::of_transactions(transactions)),
+            (None, None, Some(recording)) => Cow::Owned(History::of(recording)),
+            (None, None, None) => Cow::Owned(History::of_run(&self.history)),
         }
     }
 
-    /// Returns the history with named keys. If the case has none, builds it from the registers.
-    pub(crate) fn named_history(&self) -> Result<Cow<'_, History>, NoRegisters> {
-        if self.history.has_collections {
-            return Err(NoRegisters::collections());
-        }
-        if !self.history.operations.is_empty() || (self.recording.is_none() && self.registers.is_none()) {
-            return Ok(Cow::Borrowed(&self.history));
-        }
-        self.registers()?.named().map(Cow::Owned).map_err(NoRegisters)
+    /// Returns the history for the register models. The log of a run takes precedence, because its
+    /// times can be compared with those of the faults.
+    pub(crate) fn to_register_history(&self) -> Cow<'_, History<'_>> {
+        if self.history.operations.is_empty() { self.to_history() } else { Cow::Owned(History::of_run(&self.history)) }
     }
 }
 
@@ -228,50 +180,4 @@ pub struct FinalEntry {
     /// The stored content, if it is not a number. In that case `value` is a digest of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<String>,
-}
-
-/// The nanoseconds that one position of a recording represents in a [`History`]. The scale lets a
-/// position be recovered from the time that an explanation prints.
-const NANOS_PER_POSITION: u64 = 1_000_000;
-
-impl Registers {
-    /// Converts the operations to a history, and maps text values to numbers starting at [`TEXT_VALUES`].
-    pub(crate) fn named(&self) -> Result<History, Inconclusive> {
-        let first_value = if self.values.is_some() { TEXT_VALUES } else { 0 };
-        if self.clock == Clock::Nothing {
-            return Err(Inconclusive::new(
-                Reason::NoRealTime,
-                "The history has no real-time order, which this model requires.",
-            ));
-        }
-
-        // A process that continues after an indeterminate operation starts a new session.
-        let unit = if self.clock == Clock::Positions { NANOS_PER_POSITION } else { 1 };
-        let mut process_of = vec![None; self.sessions as usize];
-        let mut used_processes = BTreeSet::new();
-        let operations = self.ops.iter().map(|op| {
-            let process = *process_of[op.session as usize].get_or_insert_with(|| {
-                if used_processes.insert(op.process) {
-                    op.process
-                } else {
-                    ProcessId(SESSION_PROCESS_BASE + u64::from(op.session))
-                }
-            });
-            Operation {
-                index: op.index,
-                process,
-                f: op.f,
-                key: self.key_of(op).to_owned(),
-                value: op.value().map(|value| first_value + value),
-                invoked: op.invoked * unit,
-                completed: (op.completed != OPEN).then(|| op.completed * unit),
-                outcome: op.outcome,
-                node: None,
-                siblings: Box::default(),
-                error: None,
-            }
-        });
-        let operations = operations.collect();
-        Ok(History { operations, has_collections: false, notes: self.notes.clone() })
-    }
 }

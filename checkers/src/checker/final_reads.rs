@@ -9,10 +9,11 @@
 use std::collections::BTreeMap;
 
 use super::read_results::{is_final_read, is_read};
-use crate::history::recording::datum::Text;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::recording::summary::OperationSummary;
-use crate::history::recording::{Process, Record};
+use crate::history::operation::PairedOperation;
+use crate::history::recording::Process;
+use crate::history::recording::datum::{Datum, Text};
+use crate::history::recording::pairing::OperationFields;
+use crate::history::summary::OperationSummary;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -63,14 +64,22 @@ impl LastChange {
 }
 
 /// Whether the history marks the operation as a final read.
-pub(crate) fn is_marked(operation: &RecordedOperation<'_>) -> bool {
-    let has_mark = operation.invocation.is_marked_final() || operation.completion.is_some_and(Record::is_marked_final);
-    is_final_read(operation.f()) || (has_mark && is_read(operation.f()))
+pub(crate) fn is_marked<'r>(operation: &impl OperationFields<'r>) -> bool {
+    let has_mark = || [operation.details(), operation.completion_details()].into_iter().flatten().any(has_final_mark);
+    is_final_read(operation.f()) || (is_read(operation.f()) && has_mark())
+}
+
+/// Whether the details have a true field that marks their event as final, such as Maelstrom's `:final?`.
+fn has_final_mark(details: &Datum) -> bool {
+    let is_true = |word: &str| ["true", "yes", "1"].iter().any(|known| word.eq_ignore_ascii_case(known));
+
+    let mut marks = ["final?", "final", "is_final"].into_iter().filter_map(|name| details.get(name));
+    marks.any(|mark| matches!(mark, Datum::Bool(true) | Datum::Int(1)) || mark.as_name().is_some_and(is_true))
 }
 
 /// Returns the node that either record of the operation names.
-pub(crate) fn node<'r>(operation: &RecordedOperation<'r>) -> Option<&'r Text> {
-    operation.invocation.node.as_ref().or_else(|| operation.completion?.node.as_ref())
+pub(crate) fn node<'r>(operation: &impl OperationFields<'r>) -> Option<&'r Text> {
+    operation.node()
 }
 
 /// Classifies the reads of one key, which must be in invocation order.
@@ -110,7 +119,7 @@ pub(crate) fn classify(reads: &[Attempt<'_>], last_change: LastChange) -> Vec<Fi
 
 /// Turns `holds` into `unknown` if the key has marked reads, and no read succeeded from then on.
 /// This suits a model that checks every read, whose violations stand without the final state.
-pub(crate) fn require_success(operations: &[RecordedOperation<'_>], verdict: Verdict) -> Verdict {
+pub(crate) fn require_success(operations: &[PairedOperation<'_>], verdict: Verdict) -> Verdict {
     let Some(first) = operations.iter().position(is_marked) else { return verdict };
     let succeeded = operations[first..].iter().any(|operation| is_read(operation.f()) && operation.is_ok());
 

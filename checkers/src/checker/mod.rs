@@ -6,9 +6,9 @@
 
 pub(crate) mod case;
 pub(crate) mod clock_error;
+pub(crate) mod context;
 pub(crate) mod final_reads;
 pub(crate) mod guarantee;
-pub(crate) mod ignorable;
 pub(crate) mod per_key;
 pub(crate) mod properties;
 pub(crate) mod read_results;
@@ -17,9 +17,9 @@ pub(crate) mod shape;
 pub(crate) mod vocabulary;
 pub(crate) mod workload;
 
+use crate::history::History;
 use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
-use case::Case;
+use context::Context;
 use guarantee::{Evidence, Guarantee};
 
 use vocabulary::Vocabulary;
@@ -42,8 +42,8 @@ pub struct Checker {
     pub(crate) order: TimeOrder,
     /// The properties that a run needs to know.
     pub properties: Properties,
-    /// Checks a case against the model.
-    pub check: fn(&Case, &CheckOptions) -> Verdict,
+    /// Checks a history against the model.
+    pub(crate) check: fn(&History<'_>, &Context<'_>) -> Verdict,
 }
 
 /// The kind of history that a model checks.

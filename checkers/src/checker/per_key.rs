@@ -1,20 +1,19 @@
-//! Checks a recording (a history with arbitrary operations and values) key by key, and formats
-//! operations for explanations. The models of data types other than registers share this code.
+//! Checks a history key by key, and formats operations for explanations. The models of data types
+//! other than registers share this code.
 //!
-//! As in Jepsen's independent tests, a recording with keys ([`Recording::split_keys`]) is violated
-//! if any key is violated, otherwise unknown if any key is unknown, and otherwise holds. An idle
-//! key has no acknowledged operation that the model constrains. It is counted but does not affect
-//! the verdict. Operations are ordered by their position in the recording, not by their timestamps.
+//! As in Jepsen's independent tests, a history with keys is violated if any key is violated,
+//! otherwise unknown if any key is unknown, and otherwise holds. An idle key has no acknowledged
+//! operation that the model constrains. It is counted but does not affect the verdict. Operations
+//! are ordered by their positions in the history, not by their timestamps.
 
-use std::collections::BTreeMap;
-
-use super::case::Case;
-use crate::history::recording::Recording;
+use super::context::Context;
+use crate::history::History;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::recording::summary::OperationSummary;
+use crate::history::summary::OperationSummary;
 use crate::util::text::{self, counted};
-use crate::verdict::reason::Reason;
+use crate::verdict::combine::Vacuous;
+use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
 
 /// The maximum number of elements that a message lists. The rest are counted.
@@ -39,27 +38,43 @@ pub fn has_nothing_to_judge(verdict: &Verdict) -> bool {
     verdict.reason().is_some_and(Reason::is_vacuous)
 }
 
-/// Runs `check` on each key of the case's recording. `check` receives the key's operations in
+/// Returns an error if the history has no operations that a model could check.
+pub(crate) fn require_operations(history: &History<'_>) -> Result<(), Inconclusive> {
+    if history.has_only_transactions() {
+        return Err(Inconclusive::new(Reason::NotApplicable, "This model does not check transactions."));
+    }
+    let Some(error) = &history.source.pairing_error else { return Ok(()) };
+    let problem = text::capitalized(&error.to_string());
+    Err(Inconclusive::new(Reason::Malformed, format!("{problem}, so the history cannot be checked.")))
+}
+
+/// Returns the operations of a history, or the reason why it has none.
+pub(crate) fn all_operations<'h>(history: &'h History<'_>) -> Result<Vec<PairedOperation<'h>>, Inconclusive> {
+    require_operations(history).map(|()| history.operations().collect())
+}
+
+/// Runs `check` on each key of a history. `check` receives the key's operations in
 /// invocation order and an empty verdict, which it completes.
 pub(crate) fn check_each_key(
     name: &str,
-    case: &Case,
-    check: impl Fn(&[RecordedOperation<'_>], Verdict) -> Verdict,
+    history: &History<'_>,
+    check: impl Fn(&[PairedOperation<'_>], Verdict) -> Verdict,
 ) -> Verdict {
-    check_each_key_filtered(name, case, |_| true, &check)
+    check_each_key_filtered(name, history, |_| true, &check)
 }
 
 /// Like [`check_each_key`], but in a run, a key with nothing to judge is idle if `is_idle` accepts
 /// its operations. A run retires its keys, so some of them get very few operations.
 pub(crate) fn check_each_short_lived_key(
     name: &str,
-    case: &Case,
-    is_idle: fn(&[RecordedOperation<'_>]) -> bool,
-    check: impl Fn(&[RecordedOperation<'_>], Verdict) -> Verdict,
+    history: &History<'_>,
+    context: &Context<'_>,
+    is_idle: fn(&[PairedOperation<'_>]) -> bool,
+    check: impl Fn(&[PairedOperation<'_>], Verdict) -> Verdict,
 ) -> Verdict {
-    check_each_key(name, case, |operations, verdict| {
+    check_each_key(name, history, |operations, verdict| {
         let mut verdict = check(operations, verdict);
-        if case.is_run() && verdict.reason() == Some(Reason::NothingToJudge) && is_idle(operations) {
+        if context.is_run() && verdict.reason() == Some(Reason::NothingToJudge) && is_idle(operations) {
             verdict.count(IDLE_KEYS, 1);
         }
         verdict
@@ -69,38 +84,38 @@ pub(crate) fn check_each_short_lived_key(
 /// Like [`check_each_key`], but only for operations whose function passes `includes`.
 pub(crate) fn check_each_key_filtered(
     name: &str,
-    case: &Case,
+    history: &History<'_>,
     includes: fn(&str) -> bool,
-    check: &dyn Fn(&[RecordedOperation<'_>], Verdict) -> Verdict,
+    check: &dyn Fn(&[PairedOperation<'_>], Verdict) -> Verdict,
 ) -> Verdict {
-    let verdict = Verdict::new(name);
-    let mut operations = match case.recorded_operations() {
-        Ok(operations) => operations.all,
-        Err(reason) => return verdict.inconclusive(reason),
+    if let Err(reason) = require_operations(history) {
+        return Verdict::new(name).inconclusive(reason);
+    }
+    let mut keys = history.by_key();
+    for (_, numbers) in &mut keys {
+        numbers.retain(|number| includes(history.operation(*number).f()));
+    }
+    keys.retain(|(_, numbers)| !numbers.is_empty());
+    let check_key = |numbers: &[u32]| {
+        let operations: Vec<_> = numbers.iter().map(|number| history.operation(*number)).collect();
+        check(&operations, Verdict::new(name))
     };
-    operations.retain(|operation| includes(operation.f()));
-    if operations.iter().all(|operation| operation.key() == operations[0].key()) {
-        return check(&operations, verdict);
+    if keys.len() < 2 {
+        return check_key(keys.first().map_or(&[], |(_, numbers)| numbers));
     }
 
-    let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
-    for operation in operations {
-        keys.entry(operation.key()).or_default().push(operation);
+    let key_verdicts = keys.iter().map(|(key, numbers)| (*key, check_key(numbers)));
+    let is_idle =
+        |verdict: &Verdict| verdict.judgement == Judgement::Unknown && verdict.evidence.contains_key(IDLE_KEYS);
+    let (idle, checked): (Vec<_>, Vec<_>) = key_verdicts.partition(|(_, verdict)| is_idle(verdict));
+    if checked.is_empty() {
+        return combine_keys(idle);
     }
 
-    let key_verdicts = keys.iter().map(|(key, operations)| {
-        let key_verdict = check(operations, Verdict::new(name));
-        let is_idle = key_verdict.judgement == Judgement::Unknown && key_verdict.evidence.contains_key(IDLE_KEYS);
-        (*key, is_idle, key_verdict)
-    });
-    let (idle, checked): (Vec<_>, Vec<_>) = key_verdicts.partition(|(_, is_idle, _)| *is_idle);
-    let (idle_keys, key_verdicts) = if checked.is_empty() { (0, idle) } else { (idle.len() as u64, checked) };
-
-    let mut verdict =
-        merge_key_verdicts(verdict, key_verdicts.into_iter().map(|(key, _, key_verdict)| (key, key_verdict)).collect());
-    if idle_keys > 0 {
-        verdict.count(IDLE_KEYS, idle_keys);
-        let keys = counted(idle_keys, "key");
+    let mut verdict = combine_keys(checked);
+    if !idle.is_empty() {
+        verdict.count(IDLE_KEYS, idle.len() as u64);
+        let keys = counted(idle.len() as u64, "key");
         verdict
             .explanation
             .push(format!("Skipped {keys} with no acknowledged operation that could violate the model."));
@@ -108,89 +123,37 @@ pub(crate) fn check_each_key_filtered(
     verdict
 }
 
-/// Merges per-key verdicts. The explanation comes from the first key with the worst result.
-fn merge_key_verdicts(mut verdict: Verdict, key_verdicts: Vec<(Option<&Datum>, Verdict)>) -> Verdict {
-    let count =
-        |judgement| key_verdicts.iter().filter(|(_, key_verdict)| key_verdict.judgement == judgement).count() as u64;
-    let violated = count(Judgement::Violated);
-    let unknown = count(Judgement::Unknown);
-    let worst = match (violated, unknown) {
-        (1.., _) => Judgement::Violated,
-        (0, 1..) => Judgement::Unknown,
-        (0, 0) => Judgement::Holds,
-    };
+/// Combines the verdicts of keys, and says which key the explanation is about.
+fn combine_keys(key_verdicts: Vec<(Option<&Datum>, Verdict)>) -> Verdict {
     let keys = key_verdicts.len() as u64;
-
-    // Prefer the reason of a key that had something to check.
-    let reasons = || key_verdicts.iter().filter_map(|(_, key_verdict)| key_verdict.reason());
-    let reason = reasons().find(|reason| !reason.is_vacuous()).or_else(|| reasons().next());
-
-    let mut explained = false;
-    for (key, key_verdict) in key_verdicts {
-        verdict.add_evidence(key_verdict.evidence);
-        verdict.violations += key_verdict.violations;
-        if key_verdict.judgement == worst && !explained {
-            explained = true;
-            let key = key.map_or_else(|| "Without a key".to_owned(), |key| format!("Key {key}"));
-            verdict.explanation = key_verdict.explanation;
-            if let Some(first) = verdict.explanation.first_mut() {
-                let all = if worst == Judgement::Holds {
-                    format!("The model holds for all {keys} keys. ")
-                } else {
-                    String::new()
-                };
-                *first = format!("{all}{key}: {first}");
-            }
-            verdict.operations = key_verdict.operations;
-            verdict.liveness = key_verdict.liveness;
-            let mut kinds = key_verdict.kinds;
-            kinds.append(&mut verdict.kinds);
-            verdict.kinds.clear();
-            for kind in kinds {
-                verdict.found(&kind.kind, kind.count);
-            }
-            verdict.assumptions = key_verdict.assumptions;
-        } else {
-            for kind in key_verdict.kinds {
-                verdict.found(&kind.kind, kind.count);
-            }
+    let judgements: Vec<Judgement> = key_verdicts.iter().map(|(_, verdict)| verdict.judgement).collect();
+    let name_key = |(key, mut verdict): (Option<&Datum>, Verdict)| {
+        if let Some(first) = verdict.explanation.first_mut() {
+            *first = key.map_or_else(|| format!("Without a key: {first}"), |key| format!("Key {key}: {first}"));
         }
-    }
-
+        verdict
+    };
+    let mut verdict = Verdict::combine(key_verdicts.into_iter().map(name_key).collect(), Vacuous::Undecided);
     verdict.count("keys", keys);
-    if worst == Judgement::Unknown
-        && let Some(reason) = reason
-    {
-        verdict.count(reason.name(), 1);
-    }
 
-    let summary = |count: u64, predicate: &str| format!("{count} of {keys} keys {predicate}.");
-    verdict.explanation.extend(match worst {
-        Judgement::Violated => {
-            Some(summary(violated, if violated == 1 { "violates the model" } else { "violate the model" }))
+    let count = judgements.iter().filter(|judgement| **judgement == verdict.judgement).count();
+    let predicate = match verdict.judgement {
+        Judgement::Violated if count == 1 => "violates the model",
+        Judgement::Violated => "violate the model",
+        Judgement::Unknown => "could not be checked",
+        Judgement::Holds => {
+            if let Some(first) = verdict.explanation.first_mut() {
+                first.insert_str(0, &format!("The model holds for all {keys} keys. "));
+            }
+            return verdict;
         }
-        Judgement::Unknown => Some(summary(unknown, "could not be checked")),
-        Judgement::Holds => None,
-    });
-    verdict.judgement = worst;
+    };
+    verdict.explanation.push(format!("{count} of {keys} keys {predicate}."));
     verdict
 }
 
-/// Returns the distinct function names of client operations, up to 64 of them.
-pub(crate) fn function_names(recording: &Recording) -> Vec<&str> {
-    let mut names: Vec<&str> = Vec::new();
-    for record in recording.client_records() {
-        // Imported records share their names, so comparing addresses usually avoids comparing text.
-        let is_known = names.iter().any(|name| std::ptr::eq(*name, &*record.f)) || names.contains(&&*record.f);
-        if !is_known && names.len() < 64 {
-            names.push(&record.f);
-        }
-    }
-    names
-}
-
 /// Formats an operation as `process 3 (op 912)` or `process 3 at 12.301 s (op 912)`.
-pub(crate) fn operation_label(operation: &RecordedOperation<'_>) -> String {
+pub(crate) fn operation_label(operation: &PairedOperation<'_>) -> String {
     OperationSummary::of(operation).label()
 }
 

@@ -6,9 +6,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::history::History;
+use crate::history::columns::EventView;
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::{Record, Recording};
 
 /// Whether the function is a read.
 pub(crate) fn is_read(f: &str) -> bool {
@@ -26,27 +27,27 @@ pub(crate) fn is_write(f: &str) -> bool {
 }
 
 /// Returns the results of successful reads, except nil and empty collections.
-pub(crate) fn results(recording: &Recording) -> impl Iterator<Item = &Datum> {
-    let ok_read = |record: &&Record| record.kind == EventType::Ok && is_read(&record.f);
+pub(crate) fn results<'h>(history: &'h History<'h>) -> impl Iterator<Item = &'h Datum> {
+    let ok_read = |record: &EventView<'_>| record.kind() == EventType::Ok && is_read(record.f());
     let is_empty = |value: &Datum| value.is_nil() || value.items().is_some_and(<[Datum]>::is_empty);
-    recording.client_records().filter(ok_read).map(|record| &record.value).filter(move |value| !is_empty(value))
+    history.client_events().filter(ok_read).map(|record| record.value()).filter(move |value| !is_empty(value))
 }
 
 /// Whether any read returned a collection, even an empty one.
-pub(crate) fn any_collection(recording: &Recording) -> bool {
-    let ok_read = |record: &&Record| record.kind == EventType::Ok && is_read(&record.f);
-    recording.client_records().filter(ok_read).any(|record| record.value.items().is_some())
+pub(crate) fn any_collection(history: &History<'_>) -> bool {
+    let ok_read = |record: &EventView<'_>| record.kind() == EventType::Ok && is_read(record.f());
+    history.client_events().filter(ok_read).any(|record| record.value().items().is_some())
 }
 
 /// Whether clients write single values, and reads return collections of them.
-pub(crate) fn collects_writes(recording: &Recording) -> bool {
+pub(crate) fn collects_writes(history: &History<'_>) -> bool {
     // For most register histories, the first read decides this.
-    if results(recording).next().is_none() || results(recording).any(|value| value.items().is_none()) {
+    if results(history).next().is_none() || results(history).any(|value| value.items().is_none()) {
         return false;
     }
     let of_kind = |kind| -> BTreeSet<&Datum> {
-        let written = recording.client_records().filter(|record| is_write(&record.f) && record.kind == kind);
-        written.map(|record| &record.value).filter(|value| !value.is_nil()).collect()
+        let written = history.client_events().filter(|record| is_write(record.f()) && record.kind() == kind);
+        written.map(|record| record.value()).filter(|value| !value.is_nil()).collect()
     };
     // A file may omit the invocations.
     let written = Some(of_kind(EventType::Invoke)).filter(|written| !written.is_empty());
@@ -59,7 +60,7 @@ pub(crate) fn collects_writes(recording: &Recording) -> bool {
     }
     let mut as_values = 0_u64;
     let mut as_elements = 0_u64;
-    for value in results(recording) {
+    for value in results(history) {
         as_values += u64::from(written.contains(value));
         as_elements += u64::from(value.items().unwrap_or_default().iter().any(|item| written.contains(item)));
     }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::history::event::{OpIndex, Operation, ProcessId};
+use crate::history::registers::RegisterOp;
 use crate::history::versions::ReportedVersions;
 
 /// The sessions of a run, and the knowledge about its order of writes. By default, each process is a
@@ -65,6 +66,14 @@ impl Semantics {
     /// Returns the session of an operation.
     pub fn session(&self, operation: &Operation) -> ProcessId {
         self.sessions.get(&operation.index).copied().unwrap_or(operation.process)
+    }
+
+    /// Like [`Semantics::session`]. The second number tells the sessions of one process apart.
+    pub(crate) fn session_of(&self, op: &RegisterOp) -> (ProcessId, u32) {
+        if self.sessions.is_empty() {
+            return (op.process, op.session);
+        }
+        (self.sessions.get(&op.index).copied().unwrap_or(op.process), 0)
     }
 
     /// Returns the lowest timestamp that a node can have given to a write or delete. `acknowledged`

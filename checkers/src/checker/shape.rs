@@ -1,25 +1,8 @@
 //! The shapes that an argument or a result can be required to have.
 
+use crate::history::ignorable::{is_acknowledgement, is_blank};
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-
-/// Words with which systems confirm a change. They are compared without regard to case.
-const CONFIRMATIONS: [&str; 14] = [
-    "ok",
-    "+ok",
-    "ack",
-    "done",
-    "success",
-    "stored",
-    "written",
-    "created",
-    "updated",
-    "inserted",
-    "added",
-    "queued",
-    "deleted",
-    "committed",
-];
 
 /// A requirement on a value.
 #[derive(Clone, Copy, Debug)]
@@ -35,12 +18,12 @@ pub(crate) enum Shape {
     /// A list, a set or nil.
     Collection,
     /// A shape that one model defines: a noun phrase for messages, and the test.
-    Custom(&'static str, fn(&Datum, &RecordedOperation<'_>) -> bool),
+    Custom(&'static str, fn(&Datum, &PairedOperation<'_>) -> bool),
 }
 
 impl Shape {
     /// Whether `value`, the argument or the result of `operation`, has this shape.
-    pub(crate) fn accepts(self, value: &Datum, operation: &RecordedOperation<'_>) -> bool {
+    pub(crate) fn accepts(self, value: &Datum, operation: &PairedOperation<'_>) -> bool {
         match self {
             Shape::Any => true,
             Shape::Nothing => is_blank(value),
@@ -64,27 +47,7 @@ impl Shape {
     }
 }
 
-/// Whether a result only confirms the operation: it repeats the argument, is blank, or is a word
-/// such as `OK`.
-pub(crate) fn is_acknowledgement(result: &Datum, operation: &RecordedOperation<'_>) -> bool {
-    let confirms = |word: &str| CONFIRMATIONS.iter().any(|known| word.eq_ignore_ascii_case(known));
-    result == operation.argument()
-        || is_blank(result)
-        || *result == Datum::Bool(true)
-        || result.as_name().is_some_and(confirms)
-}
-
 /// Whether a value is a list, a set or a map.
 pub(crate) fn is_composite(value: &Datum) -> bool {
     matches!(value.untagged(), Datum::List(_) | Datum::Set(_) | Datum::Map(_))
-}
-
-fn is_blank(value: &Datum) -> bool {
-    match value.untagged() {
-        Datum::Nil => true,
-        Datum::Str(text) => text.is_empty(),
-        Datum::List(items) | Datum::Set(items) => items.iter().all(Datum::is_nil),
-        Datum::Map(entries) => entries.iter().all(|(_, value)| value.is_nil()),
-        _ => false,
-    }
 }

@@ -13,10 +13,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::shape::{Shape, is_composite};
+use crate::history::History;
+use crate::history::columns::EventView;
 use crate::history::event::{EventType, Outcome};
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::recording::{Record, Recording};
 
 /// The number of characters of a value that a message quotes.
 const QUOTED_MAX: usize = 60;
@@ -31,7 +32,7 @@ pub(crate) struct Vocabulary {
     pub(crate) signatures: &'static [Signature],
     /// Finds operations that match their signature but conflict with the rest of the history, such
     /// as a read that returns rows when clients only write numbers.
-    pub(crate) conflicts: fn(&[RecordedOperation<'_>]) -> Vec<Conflict>,
+    pub(crate) conflicts: fn(&[PairedOperation<'_>]) -> Vec<Conflict>,
     /// Whether the verdict depends on how the history ends, so that a later operation can undo a
     /// violation.
     pub(crate) depends_on_end: bool,
@@ -45,14 +46,14 @@ pub(crate) type Conflict = (usize, &'static str);
 /// A function that a model understands.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Signature {
-    pub(crate) matches: fn(&RecordedOperation<'_>) -> bool,
+    pub(crate) matches: fn(&PairedOperation<'_>) -> bool,
     pub(crate) argument: Shape,
     pub(crate) result: Shape,
 }
 
 impl Signature {
     /// A function whose values the model validates itself.
-    pub(crate) const fn any(matches: fn(&RecordedOperation<'_>) -> bool) -> Signature {
+    pub(crate) const fn any(matches: fn(&PairedOperation<'_>) -> bool) -> Signature {
         Signature { matches, argument: Shape::Any, result: Shape::Any }
     }
 }
@@ -73,7 +74,7 @@ pub(crate) enum Problem {
 /// An operation that does not fit a model.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Mismatch<'r> {
-    pub(crate) operation: RecordedOperation<'r>,
+    pub(crate) operation: PairedOperation<'r>,
     pub(crate) problem: Problem,
 }
 
@@ -94,29 +95,35 @@ impl Vocabulary {
     }
 
     /// Whether the model knows the function of the operation.
-    pub(crate) fn knows(&self, operation: &RecordedOperation<'_>) -> bool {
+    pub(crate) fn knows(&self, operation: &PairedOperation<'_>) -> bool {
         self.signatures.iter().any(|signature| (signature.matches)(operation))
     }
 
     /// Returns the operations that do not fit, in their original order.
-    pub(crate) fn mismatches<'r>(&self, operations: &[RecordedOperation<'r>]) -> Vec<Mismatch<'r>> {
+    pub(crate) fn mismatches<'h>(&self, history: &'h History<'_>) -> Vec<Mismatch<'h>> {
+        Mismatch::all(history, &self.problems(history))
+    }
+
+    /// Returns the number and the problem of each operation that does not fit, in their original order.
+    pub(crate) fn problems(&self, history: &History<'_>) -> Vec<(u32, Problem)> {
+        let operations: Vec<_> = history.operations().collect();
         let problems = operations.iter().enumerate().filter_map(|(at, operation)| Some((at, self.problem(operation)?)));
         let mut problems: BTreeMap<usize, Problem> = problems.collect();
-        accept_constants(operations, &mut problems);
-        for (at, clause) in (self.conflicts)(operations) {
+        accept_constants(&operations, &mut problems);
+        for (at, clause) in (self.conflicts)(&operations) {
             problems.entry(at).or_insert(Problem::Conflict(clause));
         }
-        problems.into_iter().map(|(at, problem)| Mismatch { operation: operations[at], problem }).collect()
+        problems.into_iter().map(|(at, problem)| (at as u32, problem)).collect()
     }
 
     /// Whether the operation would fit as the only operation of a history. This does not apply
     /// [`accept_constants`], which needs all operations.
-    pub(crate) fn fits_alone(&self, operation: &RecordedOperation<'_>) -> bool {
+    pub(crate) fn fits_alone(&self, operation: &PairedOperation<'_>) -> bool {
         self.problem(operation).is_none() && (self.conflicts)(std::slice::from_ref(operation)).is_empty()
     }
 
     /// Returns the reason why an operation does not match its signature, if it does not.
-    fn problem(&self, operation: &RecordedOperation<'_>) -> Option<Problem> {
+    fn problem(&self, operation: &PairedOperation<'_>) -> Option<Problem> {
         let Some(signature) = self.signatures.iter().find(|signature| (signature.matches)(operation)) else {
             return Some(Problem::Function);
         };
@@ -134,13 +141,13 @@ impl Vocabulary {
 }
 
 /// Whether the file has a separate record for the start of the operation.
-pub(crate) fn has_invocation(operation: &RecordedOperation<'_>) -> bool {
-    operation.invocation.kind == EventType::Invoke
+pub(crate) fn has_invocation(operation: &PairedOperation<'_>) -> bool {
+    operation.invocation().kind() == EventType::Invoke
 }
 
 /// Removes the problems of values that carry no information because they never vary: a placeholder
 /// that every read passes, such as `0`, and a status that every write returns, such as `200`.
-fn accept_constants(operations: &[RecordedOperation<'_>], problems: &mut BTreeMap<usize, Problem>) {
+fn accept_constants(operations: &[PairedOperation<'_>], problems: &mut BTreeMap<usize, Problem>) {
     let candidates = problems.iter().filter_map(|(at, problem)| match problem {
         Problem::Argument(Shape::Nothing) => Some((operations[*at].f(), true)),
         Problem::Result(Shape::Acknowledgement) => Some((operations[*at].f(), false)),
@@ -163,10 +170,9 @@ fn accept_constants(operations: &[RecordedOperation<'_>], problems: &mut BTreeMa
 }
 
 /// Whether all calls pass one scalar that does not select what they return.
-fn is_placeholder(calls: &[&RecordedOperation<'_>]) -> bool {
+fn is_placeholder(calls: &[&PairedOperation<'_>]) -> bool {
     let Some(argument) = calls.first().map(|call| call.argument()) else { return false };
-    let is_scalar_or_named =
-        |call: &&RecordedOperation<'_>| !is_composite(call.value()) || argument.as_name().is_some();
+    let is_scalar_or_named = |call: &&PairedOperation<'_>| !is_composite(call.value()) || argument.as_name().is_some();
     !is_composite(argument)
         && calls.iter().all(|call| call.argument() == argument)
         && calls.iter().all(is_scalar_or_named)
@@ -174,37 +180,42 @@ fn is_placeholder(calls: &[&RecordedOperation<'_>]) -> bool {
 }
 
 /// Whether several calls all return one value that does not look like a refusal.
-fn is_status(calls: &[&RecordedOperation<'_>]) -> bool {
+fn is_status(calls: &[&PairedOperation<'_>]) -> bool {
     let [first, _, ..] = calls else { return false };
     let is_refusal =
         matches!(first.value(), Datum::Bool(false) | Datum::Int(..=0)) || first.value().as_name().is_some();
     !is_refusal && calls.iter().all(|call| call.value() == first.value())
 }
 
-impl Mismatch<'_> {
+impl<'h> Mismatch<'h> {
+    /// Looks up the operations in the result of [`Vocabulary::problems`].
+    pub(crate) fn all(history: &'h History<'_>, problems: &[(u32, Problem)]) -> Vec<Mismatch<'h>> {
+        problems.iter().map(|&(number, problem)| Mismatch { operation: history.operation(number), problem }).collect()
+    }
+
     /// The record that shows the problem.
-    fn record(&self) -> &Record {
+    fn record(&self) -> EventView<'_> {
         match self.problem {
-            Problem::Function | Problem::Argument(_) => self.operation.invocation,
-            Problem::Result(_) | Problem::Conflict(_) => match self.operation.completion {
+            Problem::Function | Problem::Argument(_) => self.operation.invocation(),
+            Problem::Result(_) | Problem::Conflict(_) => match self.operation.completion() {
                 Some(completion) if self.operation.is_ok() => completion,
-                _ => self.operation.invocation,
+                _ => self.operation.invocation(),
             },
         }
     }
 
     /// Formats the location as `line 7`, or as `op 6` if the history does not come from a file.
     pub(crate) fn location(&self) -> String {
-        match self.record() {
-            Record { line: 0, index, .. } => format!("op {index}"),
-            Record { line, .. } => format!("line {line}"),
+        match self.record().line() {
+            0 => format!("op {}", self.record().index()),
+            line => format!("line {line}"),
         }
     }
 
     /// A clause that says what does not fit.
     pub(crate) fn reason(&self) -> String {
         let f = self.operation.f();
-        let value = quoted(&self.record().value);
+        let value = quoted(self.record().value());
         match self.problem {
             Problem::Function => format!("the model has no function `{f}`"),
             Problem::Argument(shape) => {
@@ -217,7 +228,7 @@ impl Mismatch<'_> {
 
     /// Converts the mismatch to its public form.
     pub(crate) fn misfit(&self, model: &'static str) -> Misfit {
-        Misfit { model, line: self.record().line, reason: self.reason() }
+        Misfit { model, line: self.record().line(), reason: self.reason() }
     }
 }
 
@@ -228,18 +239,6 @@ fn quoted(value: &Datum) -> String {
         Some((end, _)) => format!("{}...", &text[..end]),
         None => text,
     }
-}
-
-/// Returns a copy of the recording without these operations, which must be operations of that
-/// recording.
-pub(crate) fn without_operations<'r>(
-    recording: &'r Recording,
-    operations: impl IntoIterator<Item = RecordedOperation<'r>>,
-) -> Recording {
-    let records =
-        operations.into_iter().flat_map(|operation| operation.completion.into_iter().chain([operation.invocation]));
-    let removed: BTreeSet<*const Record> = records.map(std::ptr::from_ref).collect();
-    recording.only(|record| !removed.contains(&std::ptr::from_ref(record)))
 }
 
 /// The model that comes closest to a history that no model fits, and the first operation that it
@@ -265,11 +264,11 @@ impl fmt::Display for Misfit {
 }
 
 /// The function name in lower case without separators, so that `tryLock` and `try-lock` are equal.
-pub(crate) fn normalized_name(operation: &RecordedOperation<'_>) -> String {
+pub(crate) fn normalized_name(operation: &PairedOperation<'_>) -> String {
     operation.f().chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
 }
 
-pub(crate) fn is_one_of(operation: &RecordedOperation<'_>, names: &str) -> bool {
+pub(crate) fn is_one_of(operation: &PairedOperation<'_>, names: &str) -> bool {
     let name = normalized_name(operation);
     names.split_ascii_whitespace().any(|known| known == name)
 }

@@ -3,19 +3,19 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::per_key::function_names;
 use super::read_results::{self, is_read, is_write, results};
+use crate::history::History;
+use crate::history::columns::EventView;
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::intern::ValueInterner;
-use crate::history::recording::{Record, Recording};
 use crate::history::transactions::micro_operations;
 use crate::util::hash::PairInterner;
 
 /// The facts from which a model decides whether it applies to a recording. Facts that require a
 /// scan of all records are cached.
 pub(crate) struct Workload<'r> {
-    pub(crate) recording: &'r Recording,
+    pub(crate) history: &'r History<'r>,
     /// The names of the functions that clients call.
     functions: Vec<&'r str>,
     adds_numbers: OnceCell<bool>,
@@ -24,10 +24,10 @@ pub(crate) struct Workload<'r> {
 }
 
 impl<'r> Workload<'r> {
-    pub(crate) fn of(recording: &'r Recording) -> Workload<'r> {
-        let functions = function_names(recording);
+    pub(crate) fn of(history: &'r History<'r>) -> Workload<'r> {
+        let functions = history.function_names();
         let (adds_numbers, collects_writes, has_transactions) = Default::default();
-        Workload { recording, functions, adds_numbers, collects_writes, has_transactions }
+        Workload { history, functions, adds_numbers, collects_writes, has_transactions }
     }
 
     /// Whether clients call the function `f`.
@@ -49,10 +49,10 @@ impl<'r> Workload<'r> {
     /// numbers, or if no read returned a value and some `add` is repeated.
     pub(crate) fn adds_numbers(&self) -> bool {
         *self.adds_numbers.get_or_init(|| {
-            let mut results = results(self.recording).peekable();
-            !read_results::any_collection(self.recording)
+            let mut results = results(self.history).peekable();
+            !read_results::any_collection(self.history)
                 && if results.peek().is_none() {
-                    has_repeated_operation(self.recording, "add")
+                    has_repeated_operation(self.history, "add")
                 } else {
                     results.any(|value| value.as_int().is_some())
                 }
@@ -65,32 +65,30 @@ impl<'r> Workload<'r> {
             self.has_only(|f| is_write(f) || is_read(f))
                 && !is_long_fork(self)
                 && !self.has_transactions()
-                && read_results::collects_writes(self.recording)
+                && read_results::collects_writes(self.history)
         })
     }
 
     /// Whether the history has transactions and is not a long-fork workload.
     pub(crate) fn has_transactions(&self) -> bool {
-        *self
-            .has_transactions
-            .get_or_init(|| !is_long_fork(self) && self.recording.client_records().any(is_transaction))
+        *self.has_transactions.get_or_init(|| !is_long_fork(self) && self.history.client_events().any(is_transaction))
     }
 }
 
-fn is_transaction(record: &Record) -> bool {
-    micro_operations::has_micro_operations(&record.value)
+fn is_transaction(record: EventView<'_>) -> bool {
+    micro_operations::has_micro_operations(record.value())
 }
 
 /// Whether two invocations of `f` have the same key and value.
-pub(crate) fn has_repeated_operation(recording: &Recording, f: &str) -> bool {
-    let records = recording.records.len();
+pub(crate) fn has_repeated_operation(history: &History<'_>, f: &str) -> bool {
+    let records = 2 * history.operations().len();
     let mut keys = ValueInterner::expecting(records);
     let mut values = ValueInterner::expecting(records);
     let mut seen = PairInterner::default();
-    let begins = |record: &&Record| record.kind == EventType::Invoke && record.f.as_ref() == f;
-    !recording.client_records().filter(begins).all(|record| {
-        let key = record.key.as_ref().map_or(u64::MAX, |key| u64::from(keys.number(key)));
-        let (_, is_new) = seen.number(key, u64::from(values.number(&record.value)));
+    let begins = |record: &EventView<'_>| record.kind() == EventType::Invoke && record.f() == f;
+    !history.client_events().filter(begins).all(|record| {
+        let key = record.key().map_or(u64::MAX, |key| u64::from(keys.number(key)));
+        let (_, is_new) = seen.number(key, u64::from(values.number(record.value())));
         is_new
     })
 }
@@ -107,17 +105,17 @@ pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
     let mut read = BTreeSet::new();
     let one = Datum::Int(1);
 
-    for record in workload.recording.client_records() {
-        let Some(all) = micro_operations(&record.value).filter(|all| !all.is_empty()) else {
-            if matches!(record.kind, EventType::Fail | EventType::Info) {
+    for record in workload.history.client_events() {
+        let Some(all) = micro_operations(record.value()).filter(|all| !all.is_empty()) else {
+            if matches!(record.kind(), EventType::Fail | EventType::Info) {
                 continue;
             }
             return false;
         };
 
         if let [("w", key, value)] = all[..] {
-            let key = (record.key.as_ref(), key);
-            let is_first = match record.kind {
+            let key = (record.key(), key);
+            let is_first = match record.kind() {
                 EventType::Invoke => invoked.insert(key),
                 EventType::Ok => acknowledged.insert(key),
                 EventType::Fail => failed.insert(key),
@@ -131,7 +129,7 @@ pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
 
         let group: BTreeSet<&Datum> = all.iter().map(|(_, key, _)| *key).collect();
         for (f, key, value) in all {
-            let key = (record.key.as_ref(), key);
+            let key = (record.key(), key);
             if f != "r"
                 || !(value.is_nil() || *value == one)
                 || *groups.entry(key).or_insert_with(|| group.clone()) != group

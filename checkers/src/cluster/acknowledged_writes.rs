@@ -20,7 +20,7 @@ use super::write_order::WriteOrder;
 use crate::checker::case::{Case, FinalState};
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, Domain, OrderOfWrites, Properties, TimeOrder};
-use crate::history::by_key::by_key;
+use crate::history::by_key::run_keys;
 use crate::history::event::{Function, OpIndex, Operation, Outcome};
 use crate::util::text::{counted, format_value, listed};
 use crate::verdict::options::CheckOptions;
@@ -36,7 +36,7 @@ pub(crate) const CHECKER: Checker = Checker {
     domain: Domain::Run,
     order: TimeOrder::Needed,
     properties: Properties { write_order: OrderOfWrites::RealTime, ..Properties::DEFAULT },
-    check: |case, options| check(case, options, &Facts::new(&Semantics::default())),
+    check: |_, context| check(context.run, context.options, &Facts::new(&Semantics::default())),
 };
 
 /// The values that the final state or a final read shows for a key.
@@ -141,7 +141,7 @@ fn check_keys(
     deletes: u64,
     mut verdict: Verdict,
 ) -> Verdict {
-    let histories = by_key(&case.history);
+    let histories = run_keys(&case.history);
     let mut checked = 0_u64;
     let mut lost_writes = 0;
     let mut superseded = 0;
@@ -149,7 +149,7 @@ fn check_keys(
     let mut first_loss: Option<(LostChange, Observation)> = None;
     for key in &final_keys(case, &histories) {
         let Some(history) = key.history else { continue };
-        if let Some(message) = history.duplicate_message() {
+        if let Some(message) = history.duplicate_message(crate::util::text::format_value) {
             ambiguity.get_or_insert(message);
             continue;
         }

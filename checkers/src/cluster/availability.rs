@@ -25,7 +25,7 @@ pub(crate) const CHECKER: Checker = Checker {
     domain: Domain::Run,
     order: TimeOrder::Any,
     properties: Properties { timing: Timing::Rate, checks_values: false, ..Properties::DEFAULT },
-    check: |case, options| check(case, options, &[]),
+    check: |_, context| check(context.run, context.options, &[]),
 };
 
 /// The phases in which no fault is active.

@@ -19,7 +19,7 @@ use super::write_order::WriteOrder;
 use crate::checker::case::{Case, FinalEntry, FinalState};
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing};
-use crate::history::by_key::{Origin, by_key};
+use crate::history::by_key::{Origin, run_keys};
 use crate::history::event::{Function, OpIndex, Operation};
 use crate::util::text::{counted, format_seconds, listed};
 use crate::verdict::options::CheckOptions;
@@ -45,7 +45,9 @@ pub(crate) const CHECKER: Checker = Checker {
         counts: &[("keys_compared", "divergence"), ("keys_judged", "divergence")],
         ..Properties::DEFAULT
     },
-    check: |case, options| check(case, options, &Facts::new(&Semantics::of_history(options.real_time_writes))),
+    check: |_, context| {
+        check(context.run, context.options, &Facts::new(&Semantics::of_history(context.options.real_time_writes)))
+    },
 };
 
 /// The maximum number of keys that an explanation lists. The rest are counted.
@@ -79,7 +81,7 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
     let reads_from =
         if has_siblings || (has_plain_values && !case.history.has_collections) { agreed_at(case, state) } else { None };
 
-    let histories = by_key(&case.history);
+    let histories = run_keys(&case.history);
     let keys = final_keys(case, &histories);
     let all_reachable = state.unreachable.is_empty();
     let mut stored = 0;

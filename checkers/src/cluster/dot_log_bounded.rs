@@ -25,7 +25,7 @@ pub(crate) const CHECKER: Checker = Checker {
     domain: Domain::Run,
     order: TimeOrder::Any,
     properties: Properties { counts: &[("dots_seen", "retained-dot")], ..Properties::NODE_STATUS },
-    check,
+    check: |_, context| check(context.run, context.options),
 };
 
 /// A log may retain one in this many dots.

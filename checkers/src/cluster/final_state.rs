@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::write_order::{Proof, Source, WriteOrder};
 use crate::checker::case::{Case, FinalEntry};
-use crate::history::by_key::{KeyHistory, Origin};
+use crate::history::by_key::{Origin, RunKey};
 use crate::history::event::{Function, OpIndex, Operation, Outcome};
 use crate::history::siblings::values_read;
 use crate::util::text::{self, format_seconds, format_value, listed};
@@ -22,13 +22,13 @@ const CONTENT_CHARS_MAX: usize = 60;
 pub(crate) struct FinalKey<'c> {
     pub(crate) key: &'c str,
     /// The operations on the key, or `None` if no client used it.
-    pub(crate) history: Option<&'c KeyHistory<'c>>,
+    pub(crate) history: Option<&'c RunKey<'c>>,
     /// The final entries, sorted by node.
     pub(crate) entries: Vec<&'c FinalEntry>,
 }
 
 /// Returns every key of the history or the final state, in sorted order.
-pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [KeyHistory<'c>]) -> Vec<FinalKey<'c>> {
+pub(crate) fn final_keys<'c>(case: &'c Case, histories: &'c [RunKey<'c>]) -> Vec<FinalKey<'c>> {
     let mut keys: BTreeMap<&str, FinalKey<'c>> = BTreeMap::new();
     for history in histories {
         keys.insert(history.key, FinalKey { key: history.key, history: Some(history), entries: Vec::new() });
@@ -115,7 +115,7 @@ pub(crate) struct LossReport {
 
 /// Finds acknowledged changes that are missing from `stored`, the distinct stored values. `None` in
 /// `stored` means that the key is absent.
-pub(crate) fn find_lost_changes(key: &KeyHistory<'_>, stored: &[Option<u64>], order: &WriteOrder<'_>) -> LossReport {
+pub(crate) fn find_lost_changes(key: &RunKey<'_>, stored: &[Option<u64>], order: &WriteOrder<'_>) -> LossReport {
     // For each write: the time by which it had taken effect, and the operation that shows that.
     let visibility = key.write_visibility_times();
     let writes = key.writes.iter().zip(&visibility).map(|(write, (visible_at, _))| (*write, *visible_at));
@@ -193,7 +193,7 @@ pub(crate) fn final_reads_start(case: &Case) -> Option<u64> {
 /// An indeterminate change may take effect at any time, so it excuses a read, unless an earlier read
 /// returned its value or the value `was_stored`.
 pub(crate) fn find_differing_read(
-    key: &KeyHistory<'_>,
+    key: &RunKey<'_>,
     from: u64,
     agreed: &[u64],
     lists_siblings: bool,

@@ -7,16 +7,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::acknowledged_writes;
-use crate::checker::case::Case;
 use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
 use crate::checker::read_results::is_read;
 use crate::checker::vocabulary::Vocabulary;
 use crate::checker::{Checker, Domain, per_key};
+use crate::history::History;
 use crate::history::event::{Function, Outcome};
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::recording::summary::OperationSummary;
-use crate::history::registers::from_recording::register_function;
+use crate::history::summary::OperationSummary;
 use crate::registers::atomicity::linearizable;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
@@ -27,17 +26,18 @@ use crate::verdict::{Judgement, Verdict};
 pub(crate) const DURABLE: Checker = Checker {
     name: "final-values",
     domain: Domain::Data(|_| false, &OPERATIONS),
-    check: |case, options| check(case, options, false),
+    check: |history, context| check(history, context.options, false),
     ..acknowledged_writes::CHECKER
 };
 
 /// The substitute for `convergence`.
-pub(crate) const CONVERGED: Checker = Checker { check: |case, options| check(case, options, true), ..DURABLE };
+pub(crate) const CONVERGED: Checker =
+    Checker { check: |history, context| check(history, context.options, true), ..DURABLE };
 
 /// The operations that the models understand.
 pub(crate) static OPERATIONS: Vocabulary = linearizable::OPERATIONS.depending_on_end();
 
-type Operation<'r> = &'r RecordedOperation<'r>;
+type Operation<'r> = &'r PairedOperation<'r>;
 
 /// The uses of one value of a key. Nil is the value of a delete.
 #[derive(Default)]
@@ -63,7 +63,7 @@ impl Uses<'_> {
 
 /// Returns the value that a change stores.
 fn stored<'r>(change: Operation<'r>) -> Option<&'r Datum> {
-    match (register_function(change.f()), change.f()) {
+    match (Function::of_register(change.f()), change.f()) {
         (Some(Function::Write), _) => Some(change.argument()),
         (Some(Function::Delete), _) => Some(&Datum::Nil),
         (_, "cas" | "compare-and-set") => change.argument().items()?.last(),
@@ -71,8 +71,8 @@ fn stored<'r>(change: Operation<'r>) -> Option<&'r Datum> {
     }
 }
 
-fn check(case: &Case, options: &CheckOptions, must_agree: bool) -> Verdict {
-    let mut verdict = per_key::check_each_key(DURABLE.name, case, |operations, verdict| {
+fn check(history: &History<'_>, options: &CheckOptions, must_agree: bool) -> Verdict {
+    let mut verdict = per_key::check_each_key(DURABLE.name, history, |operations, verdict| {
         check_key(operations, options.real_time_writes, must_agree, verdict)
     });
     if options.real_time_writes {
@@ -81,7 +81,7 @@ fn check(case: &Case, options: &CheckOptions, must_agree: bool) -> Verdict {
     verdict
 }
 
-fn check_key(operations: &[RecordedOperation<'_>], real_time: bool, must_agree: bool, mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], real_time: bool, must_agree: bool, mut verdict: Verdict) -> Verdict {
     let mut values: BTreeMap<&Datum, Uses<'_>> = BTreeMap::new();
     for op in operations {
         match (stored(op), op.outcome) {
@@ -156,8 +156,8 @@ fn check_key(operations: &[RecordedOperation<'_>], real_time: bool, must_agree: 
 }
 
 /// Returns the marked reads, with any outcome, that no retry replaced.
-fn marked_reads<'r>(operations: &'r [RecordedOperation<'r>]) -> Vec<Operation<'r>> {
-    let marked = operations.iter().filter(|op| final_reads::is_marked(op));
+fn marked_reads<'r>(operations: &'r [PairedOperation<'r>]) -> Vec<Operation<'r>> {
+    let marked = operations.iter().filter(final_reads::is_marked);
     let marked: Vec<_> = marked.map(|read| (read, OperationSummary::of(read))).collect();
     let attempts =
         marked.iter().map(|(read, operation)| Attempt { operation, node: final_reads::node(read), is_marked: true });

@@ -25,7 +25,7 @@ pub(crate) const CHECKER: Checker = Checker {
     domain: Domain::Run,
     order: TimeOrder::Any,
     properties: Properties { counts: &[("delivered", "redundant-message")], ..Properties::NODE_STATUS },
-    check,
+    check: |_, context| check(context.run, context.options),
 };
 
 /// The minimum number of deliveries. With fewer, a limit of 1% would be less than one event.

@@ -19,7 +19,7 @@ pub(crate) const CHECKER: Checker = Checker {
     domain: Domain::Run,
     order: TimeOrder::Any,
     properties: Properties { counts: &[("hints_kept", "undelivered-hint")], ..Properties::NODE_STATUS },
-    check,
+    check: |_, context| check(context.run, context.options),
 };
 
 fn check(case: &Case, _options: &CheckOptions) -> Verdict {

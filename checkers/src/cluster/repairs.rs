@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, Outage, node_number};
-use crate::history::event::{Function, History, Operation, Outcome};
+use crate::history::event::{Function, Operation, Outcome, RunHistory};
 use crate::util::text::counted;
 
 /// The time after an operation in which replication or read repair may be in flight.
@@ -39,7 +39,7 @@ pub(crate) struct Repairs<'a> {
 }
 
 impl<'a> Repairs<'a> {
-    pub(crate) fn new(history: &'a History, facts: &'a Facts<'a>) -> Repairs<'a> {
+    pub(crate) fn new(history: &'a RunHistory, facts: &'a Facts<'a>) -> Repairs<'a> {
         let (uses, scans, keys, deleted_keys, caught_up_keys) = Default::default();
         let mut repairs = Repairs { facts, uses, scans, keys, deleted_keys, caught_up_keys };
         for operation in history.operations.iter().take_while(|_| !facts.outages.is_empty()) {

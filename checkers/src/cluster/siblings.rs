@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::Facts;
 use crate::checker::case::{FinalEntry, FinalState};
-use crate::history::event::{Function, History, OpIndex, Operation, Outcome};
+use crate::history::event::{Function, OpIndex, Operation, Outcome, RunHistory};
 use crate::history::siblings::{parse, values_read};
 use crate::verdict::options::CheckOptions;
 
@@ -69,7 +69,7 @@ impl KeyChanges<'_> {
     }
 }
 
-fn changes_by_key<'h>(history: &'h History, facts: &Facts<'_>) -> BTreeMap<&'h str, KeyChanges<'h>> {
+fn changes_by_key<'h>(history: &'h RunHistory, facts: &Facts<'_>) -> BTreeMap<&'h str, KeyChanges<'h>> {
     let mut keys = BTreeMap::<&str, KeyChanges<'_>>::new();
     let mut scans = BTreeMap::new();
     for operation in &history.operations {
@@ -156,7 +156,7 @@ impl SiblingCounts {
 /// if every replica that holds its final replacement holds both values. Unless `only_acknowledged`
 /// is set, an indeterminate write that is stored must also have replaced its context.
 pub(crate) fn find_wrong_siblings<'h>(
-    history: &'h History,
+    history: &'h RunHistory,
     state: &FinalState,
     facts: &Facts<'_>,
     only_acknowledged: bool,

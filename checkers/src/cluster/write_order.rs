@@ -4,7 +4,7 @@
 
 use super::facts::Facts;
 use crate::checker::case::FinalEntry;
-use crate::history::by_key::{KeyHistory, Origin};
+use crate::history::by_key::{Origin, RunKey};
 use crate::history::event::{Function, Operation};
 use crate::util::text::format_seconds;
 
@@ -56,10 +56,10 @@ impl<'a> WriteOrder<'a> {
     }
 
     /// Returns the changes that can explain a value, newest first, or `None` if no client wrote it.
-    /// `visibility` is the result of [`KeyHistory::write_visibility_times`].
+    /// `visibility` is the result of [`RunKey::write_visibility_times`].
     pub(super) fn sources<'h>(
         &self,
-        key: &KeyHistory<'h>,
+        key: &RunKey<'h>,
         visibility: &[(u64, u32)],
         value: Option<u64>,
     ) -> Option<Vec<Source<'h>>> {
@@ -96,7 +96,7 @@ impl<'a> WriteOrder<'a> {
     }
 
     /// Returns the highest version that an indeterminate delete can have, given the final tombstone.
-    fn newest_indeterminate_delete(&self, key: &KeyHistory<'_>, tombstone: u64) -> u64 {
+    fn newest_indeterminate_delete(&self, key: &RunKey<'_>, tombstone: u64) -> u64 {
         let versions = &self.facts.semantics.versions;
         let nulls = key.reads.iter().map(|read| key.operation(*read)).filter(|read| read.value.is_none());
         let seen = nulls.filter_map(|read| versions.get(read.index)).chain([tombstone]).collect();

@@ -12,17 +12,19 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::read_results::{is_read, is_write, results};
-use crate::checker::shape::{Shape, is_acknowledgement};
+use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary, has_invocation};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, RefutedBy, TimeOrder, per_key};
+use crate::history::History;
 use crate::history::event::Outcome;
+use crate::history::ignorable::is_acknowledgement;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::{CheckOptions, DataOptions};
+use crate::verdict::options::DataOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -55,7 +57,7 @@ const SIGNATURES: &[Signature] = &[
 ];
 
 /// Whether the operation is a read that lists the accounts to return.
-fn names_accounts(operation: &RecordedOperation<'_>) -> bool {
+fn names_accounts(operation: &PairedOperation<'_>) -> bool {
     is_read(operation.f())
         && has_invocation(operation)
         && operation.argument().items().is_some_and(|accounts| accounts.iter().any(|account| !account.is_nil()))
@@ -63,7 +65,7 @@ fn names_accounts(operation: &RecordedOperation<'_>) -> bool {
 
 /// Finds reads that list other accounts than the first such read of their bank. Their totals are
 /// not comparable.
-fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+fn conflicts(operations: &[PairedOperation<'_>]) -> Vec<Conflict> {
     if !operations.iter().any(names_accounts) {
         return Vec::new();
     }
@@ -100,19 +102,23 @@ pub(crate) fn account_name(account: &Datum) -> String {
 
 /// Whether clients make transfers, or only read maps of balances.
 fn applies(workload: &Workload<'_>) -> bool {
-    let balances = || results(workload.recording);
+    let balances = || results(workload.history);
     let is_read_only = workload.has_any(is_read) && !workload.has_any(is_write);
     workload.has("transfer") || (is_read_only && balances().next().is_some() && balances().all(are_named_balances))
 }
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    per_key::check_each_short_lived_key(CHECKER.name, case, has_no_unread_transfers, |operations, verdict| {
-        check_key(operations, verdict, &options.data)
-    })
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    per_key::check_each_short_lived_key(
+        CHECKER.name,
+        history,
+        context,
+        has_no_unread_transfers,
+        |operations, verdict| check_key(operations, verdict, &context.options.data),
+    )
 }
 
 /// Whether a bank was read, or has no acknowledged transfer that a read would have had to confirm.
-fn has_no_unread_transfers(operations: &[RecordedOperation<'_>]) -> bool {
+fn has_no_unread_transfers(operations: &[PairedOperation<'_>]) -> bool {
     let succeeded = || operations.iter().filter(|operation| operation.is_ok());
     succeeded().any(|operation| is_read(operation.f()) && !operation.value().is_nil())
         || succeeded().all(|operation| operation.f() != "transfer")
@@ -122,7 +128,7 @@ fn has_no_unread_transfers(operations: &[RecordedOperation<'_>]) -> bool {
 const KINDS: [&str; 4] = ["unexpected-account", "missing-balance", "wrong-total", "negative-balance"];
 
 /// Accounts and their balances, sorted by account.
-type Balances<'r> = Cow<'r, [(Datum, Datum)]>;
+pub(super) type Balances<'r> = Cow<'r, [(Datum, Datum)]>;
 
 /// Parses a read's result as balances. It accepts a map (`{0 10, 1 10}`), a vector indexed by
 /// account (`[10 10]`), pairs (`[[0 10] [1 10]]`) and rows (`[{:id 0, :balance 10} ..]`).
@@ -169,7 +175,7 @@ pub(crate) fn are_named_balances(value: &Datum) -> bool {
 }
 
 /// Checks every successful read of one bank against the expected accounts and total.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, options: &DataOptions) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, options: &DataOptions) -> Verdict {
     let reads = match parse_reads(operations) {
         Ok(reads) => reads,
         Err(reason) => return verdict.unknown(Reason::Malformed, reason),
@@ -285,11 +291,11 @@ fn record_kinds(first: usize, counts: [u64; 4], verdict: &mut Verdict) {
 }
 
 /// Returns the successful reads with their balances. The error describes a malformed read.
-fn parse_reads<'o, 'r>(
-    operations: &'o [RecordedOperation<'r>],
-) -> Result<Vec<(&'o RecordedOperation<'r>, Balances<'o>)>, String> {
+pub(super) fn parse_reads<'o, 'r>(
+    operations: &'o [PairedOperation<'r>],
+) -> Result<Vec<(&'o PairedOperation<'r>, Balances<'o>)>, String> {
     let ok_reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
-    let mut reads: Vec<(&RecordedOperation<'_>, Balances<'_>)> = Vec::new();
+    let mut reads: Vec<(&PairedOperation<'_>, Balances<'_>)> = Vec::new();
     for read in ok_reads {
         if read.value().is_nil() {
             // The accounts may not exist yet. After a read has returned them, they must not vanish.
@@ -320,7 +326,7 @@ fn parse_reads<'o, 'r>(
 }
 
 /// Returns the accounts that transfers name, and whether every transfer names its accounts.
-fn transfer_accounts(operations: &[RecordedOperation<'_>]) -> (BTreeSet<String>, bool) {
+fn transfer_accounts(operations: &[PairedOperation<'_>]) -> (BTreeSet<String>, bool) {
     let transfers =
         || operations.iter().filter(|transfer| transfer.f() == "transfer" && transfer.outcome != Outcome::Fail);
     let named = transfers().flat_map(|transfer| [transfer.argument(), transfer.value()]).filter_map(parties).flatten();

@@ -5,13 +5,13 @@
 //!
 //! The verdict is unknown if no `echo` was acknowledged.
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::history::History;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -28,8 +28,10 @@ pub(crate) const CHECKER: Checker = Checker {
 
 static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| op.f() == "echo")]);
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, case.is_run(), verdict))
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    per_key::check_each_key(CHECKER.name, history, |operations, verdict| {
+        check_key(operations, context.is_run(), verdict)
+    })
 }
 
 /// Returns the payload of a valid reply in Maelstrom's protocol.
@@ -37,8 +39,8 @@ fn payload(reply: &Datum) -> Option<&Datum> {
     if reply.get("type").is_none_or(|kind| kind.as_name() == Some("echo_ok")) { reply.get("echo") } else { None }
 }
 
-fn check_key(operations: &[RecordedOperation<'_>], is_run: bool, mut verdict: Verdict) -> Verdict {
-    let is_correct = |echo: &RecordedOperation<'_>| {
+fn check_key(operations: &[PairedOperation<'_>], is_run: bool, mut verdict: Verdict) -> Verdict {
+    let is_correct = |echo: &PairedOperation<'_>| {
         echo.value() == echo.argument() || (!is_run && payload(echo.value()) == Some(echo.argument()))
     };
     let answered: Vec<_> = operations.iter().filter(|operation| operation.f() == "echo" && operation.is_ok()).collect();

@@ -2,6 +2,7 @@
 
 pub(crate) mod anomalies;
 pub(crate) mod bank;
+pub(crate) mod bank_transfers;
 pub(crate) mod counters;
 pub(crate) mod echo;
 pub(crate) mod gossip;

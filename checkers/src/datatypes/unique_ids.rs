@@ -5,14 +5,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, RefutedBy, TimeOrder, per_key};
+use crate::history::History;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::capitalized;
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -31,17 +31,17 @@ pub(crate) const CHECKER: Checker = Checker {
 pub(crate) static OPERATIONS: Vocabulary =
     Vocabulary::of(&[Signature { matches: |op| op.f() == "generate", argument: Shape::Nothing, result: Shape::Value }]);
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_key)
+fn check(history: &History<'_>, _: &Context<'_>) -> Verdict {
+    per_key::check_each_key(CHECKER.name, history, check_key)
 }
 
 /// Reports the IDs that more than one successful operation returned.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let generates = || operations.iter().filter(|operation| operation.f() == "generate");
     // `first` maps each ID to the first operation that returned it, and `again` maps it to the
     // later ones.
-    let mut first: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
-    let mut again: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
+    let mut first: BTreeMap<&Datum, &PairedOperation<'_>> = BTreeMap::new();
+    let mut again: BTreeMap<&Datum, Vec<&PairedOperation<'_>>> = BTreeMap::new();
     for operation in generates().filter(|operation| operation.is_ok()) {
         if let Some(before) = first.insert(operation.value(), operation) {
             first.insert(operation.value(), before);

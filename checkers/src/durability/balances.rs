@@ -10,8 +10,8 @@ use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::read_results::is_read;
 use crate::datatypes::bank::{account_name, balances, number};
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::counted;
 
 /// The maximum number of balances that the search may compute for one read.
@@ -47,14 +47,14 @@ struct Ledger {
 }
 
 /// Returns a loss for each bank that has an impossible final read.
-pub(super) fn find_losses(operations: &[RecordedOperation<'_>], final_reads: &[&RecordedOperation<'_>]) -> Vec<Loss> {
+pub(super) fn find_losses(operations: &[PairedOperation<'_>], final_reads: &[&PairedOperation<'_>]) -> Vec<Loss> {
     let mut banks: BTreeMap<Option<&Datum>, (Vec<_>, BTreeMap<_, _>)> = BTreeMap::new();
     for transfer in operations.iter().filter(|operation| operation.f() == "transfer") {
         banks.entry(transfer.key()).or_default().0.push(transfer);
     }
     for read in final_reads.iter().filter(|operation| is_read(operation.f())) {
         if let Some((_, reads)) = banks.get_mut(&read.key()) {
-            reads.insert(read.invocation.node.as_deref(), *read);
+            reads.insert(read.invocation().node().map(|node| &**node), *read);
         }
     }
 
@@ -70,7 +70,7 @@ pub(super) fn find_losses(operations: &[RecordedOperation<'_>], final_reads: &[&
 
 impl Ledger {
     /// Returns `None` if a value cannot be parsed. An account that the read omits has the balance 0.
-    fn of(transfers: &[&RecordedOperation<'_>], read: &RecordedOperation<'_>) -> Option<Ledger> {
+    fn of(transfers: &[&PairedOperation<'_>], read: &PairedOperation<'_>) -> Option<Ledger> {
         let mut ledger = Ledger::default();
         if !read.value().is_nil() {
             for (account, balance) in balances(read.value())?.iter().filter(|(_, balance)| !balance.is_nil()) {
@@ -107,7 +107,7 @@ impl Ledger {
     }
 
     /// Explains why the transfers cannot have produced the read, if that can be shown.
-    fn contradiction(&self, read: &RecordedOperation<'_>) -> Option<Vec<String>> {
+    fn contradiction(&self, read: &PairedOperation<'_>) -> Option<Vec<String>> {
         let label = final_read_label(read);
         for (name, at) in &self.indices {
             let Account { read, acknowledged, may_lose, may_gain } = self.accounts[*at];

@@ -12,7 +12,7 @@ mod transactions;
 use crate::checker::case::Case;
 use crate::checker::per_key::operation_label;
 use crate::history::event::OpIndex;
-use crate::history::recording::pairing::RecordedOperation;
+use crate::history::operation::PairedOperation;
 use crate::verdict::{Judgement, Verdict};
 
 /// The name of the phase in which a run makes its final reads.
@@ -50,7 +50,8 @@ pub const LOSS_KINDS: [&str; 2] = ["lost", "wrong-balance"];
 /// ```
 pub fn lost_writes(case: &Case) -> Option<Verdict> {
     let from = case.phases.iter().find(|phase| phase.name == FINAL_READS)?.from;
-    let operations = case.recorded_operations().ok()?.all;
+    let history = case.to_history();
+    let operations: Vec<_> = history.operations().collect();
     let final_reads: Vec<_> =
         operations.iter().filter(|operation| operation.is_ok() && operation.invoked_at() >= Some(from)).collect();
 
@@ -83,16 +84,17 @@ pub fn lost_writes(case: &Case) -> Option<Verdict> {
 /// Returns whether the final polls of a run reached the end of the logs at one or more nodes.
 pub fn has_complete_final_polls(case: &Case) -> bool {
     let Some(phase) = case.phases.iter().find(|phase| phase.name == FINAL_READS) else { return false };
-    case.recorded_operations().is_ok_and(|operations| !streams::complete_polls(&operations.all, phase.from).is_empty())
+    let history = case.to_history();
+    !streams::complete_polls(&history.operations().collect::<Vec<_>>(), phase.from).is_empty()
 }
 
 /// Formats a read as `final read at n1 by process 3 (op 912)`.
-fn final_read_label(read: &RecordedOperation<'_>) -> String {
-    let node = read.invocation.node.as_ref().map_or_else(String::new, |node| format!(" at {node}"));
+fn final_read_label(read: &PairedOperation<'_>) -> String {
+    let node = read.invocation().node().map_or_else(String::new, |node| format!(" at {node}"));
     format!("final read{node} by {}", operation_label(read))
 }
 
 /// Whether a write was acknowledged before a read began.
-fn is_acknowledged_before(write: &RecordedOperation<'_>, read: &RecordedOperation<'_>) -> bool {
+fn is_acknowledged_before(write: &PairedOperation<'_>, read: &PairedOperation<'_>) -> bool {
     write.is_ok() && write.ended.is_some_and(|ended| ended < read.began)
 }

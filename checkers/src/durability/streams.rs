@@ -9,14 +9,14 @@ use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::per_key::operation_label;
 use crate::datatypes::key_value::watch::{events, is_watch};
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::capitalized;
 
 /// A final consumer stops after this many polls without a message.
 const EMPTY_POLLS_MAX: usize = 3;
 
-type Operation<'a> = &'a RecordedOperation<'a>;
+type Operation<'a> = &'a PairedOperation<'a>;
 
 /// Returns the keys and messages in the result of a poll, `[["poll", {key: [[offset, message]]}]]`.
 fn polled(poll: Operation<'_>) -> impl Iterator<Item = (&Datum, &Datum)> {
@@ -28,10 +28,10 @@ fn polled(poll: Operation<'_>) -> impl Iterator<Item = (&Datum, &Datum)> {
 
 /// Returns the polls from the time `from` on, for each node whose consumer reached the end of the logs.
 /// A consumer has reached the end unless one of its last polls failed after its last message.
-pub(super) fn complete_polls<'a>(operations: &'a [RecordedOperation<'a>], from: u64) -> Vec<Vec<Operation<'a>>> {
+pub(super) fn complete_polls<'a>(operations: &'a [PairedOperation<'a>], from: u64) -> Vec<Vec<Operation<'a>>> {
     let mut polls_by_node: BTreeMap<_, Vec<Operation<'_>>> = BTreeMap::new();
     for poll in operations.iter().filter(|operation| operation.f() == "poll" && operation.invoked_at() >= Some(from)) {
-        polls_by_node.entry(poll.invocation.node.as_deref()).or_default().push(poll);
+        polls_by_node.entry(poll.invocation().node().map(|node| &**node)).or_default().push(poll);
     }
 
     let is_complete = |polls: &Vec<Operation<'_>>| {
@@ -43,7 +43,7 @@ pub(super) fn complete_polls<'a>(operations: &'a [RecordedOperation<'a>], from: 
 
 /// Returns a loss for each log that lacks a message at a node whose final polls, from the time `from`
 /// on, reached the end.
-pub(super) fn find_lost_messages(operations: &[RecordedOperation<'_>], from: u64) -> Vec<Loss> {
+pub(super) fn find_lost_messages(operations: &[PairedOperation<'_>], from: u64) -> Vec<Loss> {
     let mut consumers = Vec::new();
     for polls in complete_polls(operations, from) {
         let messages = polls.iter().flat_map(|poll| polled(poll)).map(|(key, message)| (key.as_name(), message));
@@ -78,10 +78,10 @@ pub(super) fn find_lost_messages(operations: &[RecordedOperation<'_>], from: u64
 }
 
 /// Returns a loss for each key that must have a value, but whose final watch saw no event.
-pub(super) fn find_lost_events(operations: &[RecordedOperation<'_>], final_reads: &[Operation<'_>]) -> Vec<Loss> {
+pub(super) fn find_lost_events(operations: &[PairedOperation<'_>], final_reads: &[Operation<'_>]) -> Vec<Loss> {
     let mut watches: BTreeMap<_, BTreeMap<_, Operation<'_>>> = BTreeMap::new();
     for watch in final_reads.iter().filter(|operation| is_watch(operation.f())) {
-        watches.entry(watch.key()).or_default().insert(watch.invocation.node.as_deref(), watch);
+        watches.entry(watch.key()).or_default().insert(watch.invocation().node().map(|node| &**node), watch);
     }
     if watches.is_empty() || !replays_earlier_writes(operations) {
         return Vec::new();
@@ -121,7 +121,7 @@ pub(super) fn find_lost_events(operations: &[RecordedOperation<'_>], final_reads
 
 /// Whether a first watch returned a write that preceded it. Otherwise the client may start its watches
 /// at the present, and an empty final watch shows nothing.
-fn replays_earlier_writes(operations: &[RecordedOperation<'_>]) -> bool {
+fn replays_earlier_writes(operations: &[PairedOperation<'_>]) -> bool {
     let mut writes = BTreeMap::new();
     let mut watchers = BTreeSet::new();
     for operation in operations {

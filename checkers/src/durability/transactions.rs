@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::per_key::{abbreviated_list, operation_label};
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::history::transactions::micro_operations::{Function, list_items, parse_micro_operation};
 use crate::util::text::capitalized;
 
 /// A transaction, and the value that it read or wrote.
-type Access<'a> = (&'a RecordedOperation<'a>, &'a Datum);
+type Access<'a> = (&'a PairedOperation<'a>, &'a Datum);
 
 /// The accesses of one key by transactions that did not fail.
 #[derive(Default)]
@@ -33,13 +33,13 @@ fn micro_operations(value: &Datum) -> impl DoubleEndedIterator<Item = (Function,
 }
 
 /// Returns a loss for each key whose final reads lack a committed write.
-pub(super) fn find_losses(operations: &[RecordedOperation<'_>], final_reads: &[&RecordedOperation<'_>]) -> Vec<Loss> {
+pub(super) fn find_losses(operations: &[PairedOperation<'_>], final_reads: &[&PairedOperation<'_>]) -> Vec<Loss> {
     let mut keys: BTreeMap<(Option<&Datum>, &Datum), Key<'_>> = BTreeMap::new();
     for read in final_reads {
         let reads = micro_operations(read.value()).take_while(|(function, ..)| matches!(function, Function::Read));
         for (_, name, value) in reads {
             let key = keys.entry((read.key(), name)).or_default();
-            key.final_reads.insert(read.invocation.node.as_deref(), (read, value));
+            key.final_reads.insert(read.invocation().node().map(|node| &**node), (read, value));
         }
     }
 
@@ -78,7 +78,7 @@ impl<'a> Key<'a> {
     /// Finds the committed appends that a final read of the list lacks.
     fn lost_appends(&self, name: &Datum) -> Option<Loss> {
         // For the index of each lost append, the reads that lack it.
-        let mut lost: BTreeMap<usize, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
+        let mut lost: BTreeMap<usize, Vec<&PairedOperation<'_>>> = BTreeMap::new();
         for (read, list) in self.final_reads.values() {
             let present: BTreeSet<&Datum> = list.items().unwrap_or_default().iter().collect();
             for (at, (append, element)) in self.appends.iter().enumerate() {

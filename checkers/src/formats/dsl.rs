@@ -32,7 +32,7 @@ use super::import::options::ImportOptions;
 use super::import::{ImportError, read_recording};
 use crate::checker::case::{Case, FaultWindow, FinalEntry, FinalNode, FinalState, Phase};
 use crate::history::builder::HistoryError;
-use crate::history::event::{Event, EventType, Function, History, ProcessId};
+use crate::history::event::{Event, EventType, Function, ProcessId, RunHistory};
 use crate::history::recording::format::Format;
 use crate::history::transactions::notation;
 use crate::history::transactions::notation::NotationError;
@@ -179,7 +179,7 @@ fn parse_interval(text: &str) -> Result<(u64, Option<u64>), String> {
 ///
 /// # Errors
 /// Returns a message for the first line that cannot be parsed, or if the history is invalid.
-pub fn history(text: &str) -> Result<History, CaseError> {
+pub fn history(text: &str) -> Result<RunHistory, CaseError> {
     let mut events: Vec<((u64, usize), Event)> = Vec::new();
     for (at, line) in text.lines().enumerate() {
         let line = line.split('#').next().unwrap_or_default().trim();
@@ -194,7 +194,7 @@ pub fn history(text: &str) -> Result<History, CaseError> {
     events.sort_by_key(|(order, _)| *order);
     let numbered = events.into_iter().enumerate();
     let events = numbered.map(|(index, (_, event))| Event { index: index as u64, ..event }).collect();
-    Ok(History::from_events(events)?)
+    Ok(RunHistory::from_events(events)?)
 }
 
 fn operation(line: &str) -> Result<(Event, Option<Event>), String> {

@@ -6,7 +6,7 @@ use super::state::State;
 use super::update::Item;
 use crate::checker::case::Case;
 use crate::cluster::final_state::final_reads_start;
-use crate::history::event::{Function, History, OpIndex, Operation, Outcome};
+use crate::history::event::{Function, OpIndex, Operation, Outcome, RunHistory};
 use crate::history::recording::datum::Datum;
 
 /// A publish, a write or a delete.
@@ -28,7 +28,7 @@ pub(crate) struct Change {
 pub struct Changes {
     pub(crate) all: Vec<Change>,
     /// All operations, including the reads.
-    pub(crate) history: History,
+    pub(crate) history: RunHistory,
     /// The start of the final reads.
     pub(crate) final_reads: Option<u64>,
 }
@@ -69,13 +69,13 @@ fn operations(case: &Case) -> Vec<Operation> {
 impl Changes {
     /// Collects the changes of a case.
     pub fn of(case: &Case) -> Changes {
-        Changes::from_history(case, History { operations: operations(case), ..History::default() })
+        Changes::converter(case, RunHistory { operations: operations(case), ..RunHistory::default() })
     }
 
     /// Works like [`Changes::of`]. A value of a period may have been lost with its only replica, even if a client has
     /// read it, unless the polls have seen it on a member.
     pub fn with_losses(case: &Case, period: Range<u64>, state: &State) -> Changes {
-        let mut history = History { operations: operations(case), ..History::default() };
+        let mut history = RunHistory { operations: operations(case), ..RunHistory::default() };
         let overlaps = |it: &&mut Operation| it.invoked < period.end && it.acknowledged() >= Some(period.start);
         for operation in history.operations.iter_mut().filter(overlaps) {
             let item = operation.value.map(|value| Item::Value(operation.key.clone(), value));
@@ -84,10 +84,10 @@ impl Changes {
                 operation.completed = None;
             }
         }
-        Changes::from_history(case, history)
+        Changes::converter(case, history)
     }
 
-    fn from_history(case: &Case, history: History) -> Changes {
+    fn converter(case: &Case, history: RunHistory) -> Changes {
         let changes = history.operations.iter().filter(|operation| !operation.f.is_read()).map(|operation| Change {
             index: operation.index,
             value: operation.value,

@@ -18,7 +18,7 @@ use crate::cluster::final_state::{READ_DIFFERS, find_differing_read, find_lost_c
 use crate::cluster::repairs::{Arrival, Repairs};
 use crate::cluster::siblings::{self, SiblingCounts, WrongSibling, find_wrong_siblings};
 use crate::cluster::write_order::WriteOrder;
-use crate::history::by_key::{KeyHistory, Origin, by_key};
+use crate::history::by_key::{Origin, RunKey, run_keys};
 use crate::history::event::{OpIndex, Operation, Outcome};
 use crate::history::siblings::encode_siblings;
 use crate::util::text::counted;
@@ -79,7 +79,7 @@ impl Unwritten<'_> {
 }
 
 /// Finds such values in all answers of the run.
-fn find_unwritten<'a>(state: &'a State, keys: &[KeyHistory<'_>]) -> Vec<Unwritten<'a>> {
+fn find_unwritten<'a>(state: &'a State, keys: &[RunKey<'_>]) -> Vec<Unwritten<'a>> {
     let mut found = Vec::new();
     for (node, node_state) in state.members() {
         for (item, time) in &node_state.first_seen {
@@ -122,10 +122,10 @@ struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    fn new(state: &'a State, changes: &'a Changes, facts: &'a Facts<'a>, keys: &[KeyHistory<'_>]) -> Comparison<'a> {
+    fn new(state: &'a State, changes: &'a Changes, facts: &'a Facts<'a>, keys: &[RunKey<'_>]) -> Comparison<'a> {
         let siblings = facts.semantics.has_client_contexts().then(|| {
             // Only the keys whose replicas agree are examined, so one replica stands for all.
-            let entry = |history: &KeyHistory<'_>| {
+            let entry = |history: &RunKey<'_>| {
                 let content = Some(encode_siblings(replicas(state.members(), history.key).first()?.1));
                 Some(FinalEntry { node: String::new(), key: history.key.to_owned(), value: None, stamp: 0, content })
             };
@@ -142,7 +142,7 @@ impl<'a> Comparison<'a> {
 /// Checks the values on which the replicas of a key agree against the history and its final reads.
 fn check_agreed(
     comparison @ &Comparison { state, changes, .. }: &Comparison<'_>,
-    key: &KeyHistory<'_>,
+    key: &RunKey<'_>,
     replicas: &[(Node, &[u64])],
     conclusion: &mut Conclusion,
 ) {
@@ -172,7 +172,7 @@ fn check_agreed(
 /// Finds an acknowledged change that has replaced the values on which the replicas of a key agree.
 fn check_order(
     &Comparison { state, facts, .. }: &Comparison<'_>,
-    key: &KeyHistory<'_>,
+    key: &RunKey<'_>,
     replicas: &[(Node, &[u64])],
     conclusion: &mut Conclusion,
 ) {
@@ -192,10 +192,10 @@ fn check_order(
 }
 
 /// Counts the keys whose replicas were repaired at any time of the run.
-fn find_repairs<'a>(state: &State, changes: &'a Changes, facts: &'a Facts<'a>, keys: &[KeyHistory<'_>]) -> Repairs<'a> {
+fn find_repairs<'a>(state: &State, changes: &'a Changes, facts: &'a Facts<'a>, keys: &[RunKey<'_>]) -> Repairs<'a> {
     let mut repairs = Repairs::new(&changes.history, facts);
     for (&Node(node), known) in &state.polled {
-        for &KeyHistory { key, .. } in keys {
+        for &RunKey { key, .. } in keys {
             let mut add = |value: Option<u64>, lacked_at, seen| {
                 if let Some(change) = repairs.last_change(key, seen, |change| change.value == value) {
                     let visible_at = change.acknowledged().or_else(|| first_seen(state, key, value?));
@@ -229,14 +229,14 @@ fn find_repairs<'a>(state: &State, changes: &'a Changes, facts: &'a Facts<'a>, k
     repairs
 }
 
-fn last_acknowledged_write<'a>(history: &KeyHistory<'a>) -> Option<&'a Operation> {
+fn last_acknowledged_write<'a>(history: &RunKey<'a>) -> Option<&'a Operation> {
     history.writes.iter().map(|write| history.operation(*write)).rfind(|write| write.outcome == Outcome::Ok)
 }
 
 /// Compares the latest values of one key.
 fn compare_key(
     comparison: &Comparison<'_>,
-    history: &KeyHistory<'_>,
+    history: &RunKey<'_>,
     replicas: &[(Node, &[u64])],
     conclusion: &mut Conclusion,
 ) {
@@ -251,7 +251,7 @@ fn compare_key(
 }
 
 /// Compares the latest answers.
-fn compare(state: &State, changes: &Changes, facts: &Facts<'_>, keys: &[KeyHistory<'_>]) -> Conclusion {
+fn compare(state: &State, changes: &Changes, facts: &Facts<'_>, keys: &[RunKey<'_>]) -> Conclusion {
     let mut conclusion = Conclusion::default();
     let mut compared = 0;
     let mut differing = 0;
@@ -283,7 +283,7 @@ fn compare(state: &State, changes: &Changes, facts: &Facts<'_>, keys: &[KeyHisto
 
 /// Returns the verdict of `convergence` for a run.
 pub fn check_with(state: &State, changes: &Changes, facts: &Facts<'_>) -> Verdict {
-    let keys = by_key(&changes.history);
+    let keys = run_keys(&changes.history);
     let mut conclusion = compare(state, changes, facts, &keys);
     for unwritten in find_unwritten(state, &keys).iter() {
         unwritten.add_to(&mut conclusion);
@@ -309,7 +309,7 @@ pub fn check_with(state: &State, changes: &Changes, facts: &Facts<'_>) -> Verdic
 
 /// Returns each key that violates `convergence`, with a verdict that concerns only that key.
 pub fn violations_by_key(state: &State, changes: &Changes, facts: &Facts<'_>) -> Vec<(String, Verdict)> {
-    let keys = by_key(&changes.history);
+    let keys = run_keys(&changes.history);
     let mut conclusions: BTreeMap<&str, Conclusion> = BTreeMap::new();
     let comparison = Comparison::new(state, changes, facts, &keys);
     for history in &keys {
@@ -326,7 +326,7 @@ pub fn violations_by_key(state: &State, changes: &Changes, facts: &Facts<'_>) ->
 
 /// Returns whether the latest answers of a run satisfy `convergence`.
 pub fn has_converged_with(state: &State, changes: &Changes, facts: &Facts<'_>) -> bool {
-    compare(state, changes, facts, &by_key(&changes.history)).pending.is_empty()
+    compare(state, changes, facts, &run_keys(&changes.history)).pending.is_empty()
 }
 
 /// Returns the order of writes if the size and the time of a clock fault are unknown.

@@ -6,7 +6,7 @@ use super::state::State;
 use super::update::{Item, Node};
 use crate::cluster::facts::{Facts, node_number};
 use crate::cluster::write_order::Polls;
-use crate::history::by_key::{KeyHistory, Origin};
+use crate::history::by_key::{Origin, RunKey};
 use crate::history::event::{Function, OpIndex, Operation};
 
 /// The number of a replica's latest transitions in which a repeated value is noticed.
@@ -111,13 +111,13 @@ impl Timelines {
 pub(super) struct KeyPolls<'a> {
     state: &'a State,
     facts: &'a Facts<'a>,
-    key: &'a KeyHistory<'a>,
+    key: &'a RunKey<'a>,
     /// For each change and node, the node's transitions from the first that showed the change.
     sightings: BTreeMap<OpIndex, BTreeMap<Node, &'a [Transition]>>,
 }
 
 impl<'a> KeyPolls<'a> {
-    pub(super) fn new(state: &'a State, facts: &'a Facts<'a>, key: &'a KeyHistory<'a>) -> KeyPolls<'a> {
+    pub(super) fn new(state: &'a State, facts: &'a Facts<'a>, key: &'a RunKey<'a>) -> KeyPolls<'a> {
         let source = |step: &Transition, value: Option<u64>| match value.map(|value| key.origin(value, step.seen)) {
             Some(Origin::Written(at)) => Some(key.writes[at as usize]),
             Some(_) => None,

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use thiserror::Error;
 
-use super::event::{Event, EventType, Function, History, OpIndex, Operation, Outcome, ProcessId, out_of_order};
+use super::event::{Event, EventType, Function, OpIndex, Operation, Outcome, ProcessId, RunHistory, out_of_order};
 
 /// An event that cannot be part of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -33,7 +33,7 @@ enum ProcessState {
     Retired(OpIndex),
 }
 
-/// Builds a [`History`] from a stream of events.
+/// Builds a [`RunHistory`] from a stream of events.
 #[derive(Debug, Default)]
 pub struct HistoryBuilder {
     operations: Vec<Operation>,
@@ -75,14 +75,14 @@ impl HistoryBuilder {
 
     /// Returns the history. Operations still in flight become [`Outcome::Info`], and a note counts
     /// them.
-    pub fn finish(self) -> History {
+    pub fn finish(self) -> RunHistory {
         let open = self.processes.values().filter(|state| matches!(state, ProcessState::Busy(_))).count();
         let mut notes = Vec::new();
         if open > 0 {
             let (was, they) = if open == 1 { ("operation was", "it is") } else { ("operations were", "they are") };
             notes.push(format!("{open} {was} still in flight at the end of the history, so {they} indeterminate."));
         }
-        History { operations: self.operations, has_collections: self.has_collections, notes }
+        RunHistory { operations: self.operations, has_collections: self.has_collections, notes }
     }
 
     /// Validates an invocation, and adds its operation as indeterminate until it completes.

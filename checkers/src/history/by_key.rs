@@ -1,16 +1,74 @@
 //! Splits a history by key, and matches values to the writes that produced them.
 //!
-//! Positions are `u32` indices into [`History::operations`]. Failed deletes and unsuccessful reads
+//! Positions are `u32` indices into the list of all operations. Failed deletes and unsuccessful reads
 //! are dropped. Failed writes are stored separately.
 
-use super::event::{Function, History, Operation, Outcome};
-use crate::util::hash::{Table, hash_bytes};
+use super::event::{Function, OpIndex, Operation, Outcome, ProcessId, RunHistory};
+use super::registers::{RegisterOp, Registers};
+use crate::util::hash::Interner;
+
+/// A read, write or delete. The checks of a run's replicas use the operations in its log, because
+/// they also need the node and the siblings.
+pub(crate) trait Access {
+    fn kind(&self) -> (Function, Outcome);
+    fn value(&self) -> Option<u64>;
+    fn invoked(&self) -> u64;
+    fn acknowledged(&self) -> Option<u64>;
+    fn place(&self) -> (ProcessId, OpIndex);
+}
+
+impl Access for RegisterOp {
+    fn kind(&self) -> (Function, Outcome) {
+        (self.f, self.outcome)
+    }
+
+    fn value(&self) -> Option<u64> {
+        self.value()
+    }
+
+    fn invoked(&self) -> u64 {
+        self.invoked
+    }
+
+    fn acknowledged(&self) -> Option<u64> {
+        self.acknowledged()
+    }
+
+    fn place(&self) -> (ProcessId, OpIndex) {
+        (self.process, self.index)
+    }
+}
+
+impl Access for Operation {
+    fn kind(&self) -> (Function, Outcome) {
+        (self.f, self.outcome)
+    }
+
+    fn value(&self) -> Option<u64> {
+        self.value
+    }
+
+    fn invoked(&self) -> u64 {
+        self.invoked
+    }
+
+    fn acknowledged(&self) -> Option<u64> {
+        self.acknowledged()
+    }
+
+    fn place(&self) -> (ProcessId, OpIndex) {
+        (self.process, self.index)
+    }
+}
+
+/// The operations on one key in the log of a run.
+pub(crate) type RunKey<'h> = KeyHistory<'h, Operation>;
 
 /// The operations on one key.
 #[derive(Debug)]
-pub(crate) struct KeyHistory<'h> {
+pub(crate) struct KeyHistory<'h, O = RegisterOp> {
     pub(crate) key: &'h str,
-    pub(crate) operations: &'h [Operation],
+    pub(crate) operations: &'h [O],
     /// Successful and indeterminate writes, sorted by value.
     pub(crate) writes: Vec<u32>,
     /// The value of each entry of `writes`. A search here has far fewer cache misses than a search
@@ -39,90 +97,120 @@ pub(crate) enum Origin {
     Unwritten,
 }
 
-/// Splits a history by key. The result is sorted by key.
-///
-/// # Panics
-/// Panics if the history has 2^32 operations or more.
-pub(crate) fn by_key(history: &History) -> Vec<KeyHistory<'_>> {
-    let operations = history.operations.as_slice();
-    assert!(u32::try_from(operations.len()).is_ok(), "a history of 2^32 operations or more is not supported");
-
-    let mut keys: Vec<KeyHistory<'_>> = Vec::new();
-    let mut key_indices = Table::default();
-    let mut hashes = Vec::new();
-    let register_operations = operations.iter().enumerate().filter(|(_, operation)| operation.f.is_of_register());
-    for (position, operation) in register_operations {
-        let name = operation.key.as_str();
-        let hash = hash_bytes(name.as_bytes());
-        let is_same = |index: u32| keys[index as usize].key == name;
-        let key_index = key_indices.find_or_insert(hash, keys.len() as u32, is_same, |index| hashes[index as usize]);
-        if key_index as usize == keys.len() {
-            hashes.push(hash);
-            keys.push(KeyHistory {
-                key: name,
-                operations,
-                writes: Vec::new(),
-                written_values: Vec::new(),
-                failed_writes: Vec::new(),
-                deletes: Vec::new(),
-                reads: Vec::new(),
-                duplicate: None,
-            });
-        }
-
-        let key = &mut keys[key_index as usize];
-        match (operation.f, operation.outcome) {
-            (Function::Write, Outcome::Fail) => &mut key.failed_writes,
-            (Function::Write, _) => &mut key.writes,
-            (Function::Delete, Outcome::Ok | Outcome::Info) => &mut key.deletes,
-            (Function::Read, Outcome::Ok) => &mut key.reads,
-            (Function::Delete | Function::Read, _) => continue,
-            (Function::Add | Function::Remove | Function::Scan, _) => unreachable!("operations on registers only"),
-        }
-        .push(position as u32);
+/// Splits registers by key. The result is sorted by key.
+pub(crate) fn by_key(registers: &Registers) -> Vec<KeyHistory<'_>> {
+    let mut keys: Vec<_> = registers.keys.iter().map(|key| KeyHistory::new(key, &registers.ops)).collect();
+    for (position, op) in (0..).zip(&registers.ops) {
+        keys[op.key as usize].add(position);
     }
+    finish(keys)
+}
 
+/// Splits the register operations of a run by key. The result is sorted by key.
+pub(crate) fn run_keys(run: &RunHistory) -> Vec<RunKey<'_>> {
+    let mut keys = Vec::new();
+    let mut numbers = Interner::default();
+    for (position, operation) in (0..).zip(&run.operations).filter(|(_, operation)| operation.f.is_of_register()) {
+        let number = numbers.number(&operation.key) as usize;
+        if number == keys.len() {
+            keys.push(KeyHistory::new(&operation.key, &run.operations));
+        }
+        keys[number].add(position);
+    }
+    finish(keys)
+}
+
+fn finish<O: Access>(mut keys: Vec<KeyHistory<'_, O>>) -> Vec<KeyHistory<'_, O>> {
     keys.sort_by_key(|key| key.key);
     for key in &mut keys {
-        let operation = |position: &u32| &operations[*position as usize];
-        let value = |position: &u32| operation(position).value.map_or((0, 0), |value| (1, value));
-        key.writes.sort_by_cached_key(value);
-        key.failed_writes.sort_by_cached_key(value);
-        key.deletes.sort_by_cached_key(|position| operation(position).invoked);
-        key.written_values = key.writes.iter().map(|write| operation(write).value).collect();
-        let repeated = key.written_values.windows(2).position(|pair| pair[0] == pair[1]);
-        key.duplicate = repeated.map(|at| (key.writes[at], key.writes[at + 1]));
+        key.sort();
     }
     keys
 }
 
-impl<'h> KeyHistory<'h> {
+impl<'h, O: Access> KeyHistory<'h, O> {
+    fn new(key: &'h str, operations: &'h [O]) -> Self {
+        KeyHistory {
+            key,
+            operations,
+            writes: Vec::new(),
+            written_values: Vec::new(),
+            failed_writes: Vec::new(),
+            deletes: Vec::new(),
+            reads: Vec::new(),
+            duplicate: None,
+        }
+    }
+
+    fn add(&mut self, position: u32) {
+        match self.operation(position).kind() {
+            (Function::Write, Outcome::Fail) => self.failed_writes.push(position),
+            (Function::Write, _) => self.writes.push(position),
+            (Function::Delete, Outcome::Ok | Outcome::Info) => self.deletes.push(position),
+            (Function::Read, Outcome::Ok) => self.reads.push(position),
+            _ => {}
+        }
+    }
+
+    fn sort(&mut self) {
+        let operations = self.operations;
+        let value = |position: &u32| operations[*position as usize].value();
+        self.writes.sort_by_cached_key(value);
+        self.failed_writes.sort_by_cached_key(value);
+        self.deletes.sort_by_cached_key(|position| operations[*position as usize].invoked());
+        self.written_values = self.writes.iter().map(value).collect();
+        let repeated = self.written_values.windows(2).position(|pair| pair[0] == pair[1]);
+        self.duplicate = repeated.map(|at| (self.writes[at], self.writes[at + 1]));
+    }
+
+    /// Returns the positions of the reads, writes and deletes that did not fail, in history order.
+    pub(crate) fn positions(&self) -> Vec<u32> {
+        let mut positions = [&self.writes[..], &self.deletes, &self.reads].concat();
+        positions.sort_unstable();
+        positions
+    }
+
+    /// Returns the key without the operations on repeated values.
+    pub(crate) fn without_repeated_values(&self) -> Self {
+        let repeated: Vec<_> = self.written_values.array_windows().filter(|[a, b]| a == b).map(|[a, _]| *a).collect();
+        let mut unique = KeyHistory::new(self.key, self.operations);
+        for position in self.positions().into_iter().chain(self.failed_writes.iter().copied()) {
+            if repeated.binary_search(&self.operation(position).value()).is_err() {
+                unique.add(position);
+            }
+        }
+        unique.sort();
+        unique
+    }
+
     /// The operation at a position.
-    pub(crate) fn operation(&self, position: u32) -> &'h Operation {
+    pub(crate) fn operation(&self, position: u32) -> &'h O {
         &self.operations[position as usize]
     }
 
     /// Returns the source of a value that was observed no later than `seen` (in nanoseconds).
     pub(crate) fn origin(&self, value: u64, seen: u64) -> Origin {
         match self.written_values.binary_search(&Some(value)) {
-            Ok(at) if self.operation(self.writes[at]).invoked > seen => Origin::LaterWrite(self.writes[at]),
+            Ok(at) if self.operation(self.writes[at]).invoked() > seen => Origin::LaterWrite(self.writes[at]),
             Ok(at) => Origin::Written(at as u32),
-            Err(_) => match self.failed_writes.binary_search_by_key(&Some(value), |write| self.operation(*write).value)
-            {
-                Ok(at) => Origin::FailedWrite(self.failed_writes[at]),
-                Err(_) => Origin::Unwritten,
-            },
+            Err(_) => {
+                match self.failed_writes.binary_search_by_key(&Some(value), |write| self.operation(*write).value()) {
+                    Ok(at) => Origin::FailedWrite(self.failed_writes[at]),
+                    Err(_) => Origin::Unwritten,
+                }
+            }
         }
     }
 
     /// Returns the source of the value that a successful operation read or wrote. A session is
     /// sequential, so it cannot read its own later write, even if the timestamps are equal.
-    pub(crate) fn origin_for(&self, operation: &Operation, value: u64) -> Origin {
-        let done = operation.completed.expect("successful operations are complete");
+    pub(crate) fn origin_for(&self, operation: &O, value: u64) -> Origin {
+        let done = operation.acknowledged().expect("successful operations are complete");
         match self.origin(value, done) {
             Origin::Written(at) => {
-                let write = self.operation(self.writes[at as usize]);
-                let later = write.process == operation.process && write.index > operation.index;
+                let (writer, write) = self.operation(self.writes[at as usize]).place();
+                let (process, index) = operation.place();
+                let later = writer == process && write > index;
                 if later { Origin::LaterWrite(self.writes[at as usize]) } else { Origin::Written(at) }
             }
             other => other,
@@ -130,7 +218,7 @@ impl<'h> KeyHistory<'h> {
     }
 
     /// Returns an explanation if the key's written values are not unique.
-    pub(crate) fn duplicate_message(&self) -> Option<String> {
+    pub(crate) fn duplicate_message(&self, format_value: impl Fn(Option<u64>) -> String) -> Option<String> {
         let (first, second) = self.duplicate?;
         let first = self.operation(first);
         let second = self.operation(second);
@@ -138,9 +226,9 @@ impl<'h> KeyHistory<'h> {
             "Key {}: {} was written twice ({} and {}), so a read cannot be matched to its write. This model \
              requires unique values per key.",
             self.key,
-            first.value.unwrap_or_default(),
-            first.index,
-            second.index
+            format_value(first.value()),
+            first.place().1,
+            second.place().1
         ))
     }
 
@@ -152,8 +240,8 @@ impl<'h> KeyHistory<'h> {
         let mut visibility: Vec<(u64, u32)> = self.writes.iter().map(acknowledged).collect();
         for read in &self.reads {
             let operation = self.operation(*read);
-            let seen = operation.completed.expect("successful reads are complete");
-            if let Some(value) = operation.value
+            let seen = operation.acknowledged().expect("successful reads are complete");
+            if let Some(value) = operation.value()
                 && let Origin::Written(at) = self.origin_for(operation, value)
                 && seen < visibility[at as usize].0
             {

@@ -1,7 +1,7 @@
 //! The events that clients record, and the operations that pairs of events form.
 //!
 //! The types follow Jepsen's histories. Values are limited to `u64`. These invariants of a
-//! [`History`] are checked while it is built:
+//! [`RunHistory`] are checked while it is built:
 //!
 //! - Each process is sequential.
 //! - Every completion has an invocation.
@@ -68,6 +68,15 @@ impl EventType {
             EventType::Info => "info",
         }
     }
+
+    /// Returns the outcome of an operation whose last event has this type.
+    pub(crate) fn outcome(self) -> Outcome {
+        match self {
+            EventType::Ok => Outcome::Ok,
+            EventType::Fail => Outcome::Fail,
+            EventType::Info | EventType::Invoke => Outcome::Info,
+        }
+    }
 }
 
 /// The kind of an operation.
@@ -106,6 +115,17 @@ impl Function {
         [Function::Read, Function::Write, Function::Delete, Function::Add, Function::Remove, Function::Scan]
             .into_iter()
             .find(|function| function.as_str() == name)
+    }
+
+    /// Returns the function on a register for which an imported history has this name.
+    #[inline]
+    pub(crate) fn of_register(name: &str) -> Option<Function> {
+        match name {
+            "read" | "r" | "get" => Some(Function::Read),
+            "write" | "w" | "put" => Some(Function::Write),
+            "delete" | "d" => Some(Function::Delete),
+            _ => None,
+        }
     }
 
     /// Whether the function operates on a single register.
@@ -219,7 +239,7 @@ impl Operation {
 
 /// All operations of a run, in invocation order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct History {
+pub struct RunHistory {
     /// The operations, sorted by index.
     pub operations: Vec<Operation>,
     /// Whether the keys are sets or counters instead of registers.
@@ -228,12 +248,12 @@ pub struct History {
     pub notes: Vec<String>,
 }
 
-impl History {
+impl RunHistory {
     /// Pairs events, in the order of the recording.
     ///
     /// # Errors
     /// Returns an error for the first event that violates an invariant of histories.
-    pub fn from_events(events: Vec<Event>) -> Result<History, HistoryError> {
+    pub fn from_events(events: Vec<Event>) -> Result<RunHistory, HistoryError> {
         let mut builder = HistoryBuilder::default();
         for event in events {
             builder.push(event)?;

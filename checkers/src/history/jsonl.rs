@@ -13,7 +13,7 @@ use std::io::{self, BufRead};
 use thiserror::Error;
 
 use super::builder::{HistoryBuilder, HistoryError};
-use super::event::{Event, EventType, Function, History, ProcessId};
+use super::event::{Event, EventType, Function, ProcessId, RunHistory};
 
 /// The maximum line length in bytes. It prevents a file that is not a history from exhausting
 /// memory.
@@ -85,16 +85,16 @@ impl Event {
 }
 
 /// Reads a history and skips empty lines. An invalid last line without a newline indicates an
-/// interrupted run. It is skipped and reported in [`History::notes`].
+/// interrupted run. It is skipped and reported in [`RunHistory::notes`].
 ///
 /// # Errors
 /// Returns an error for the first line that is not an event or conflicts with earlier events.
-pub fn read_jsonl(mut reader: impl BufRead) -> Result<History, ReadError> {
+pub fn read_jsonl(mut reader: impl BufRead) -> Result<RunHistory, ReadError> {
     read_history(&mut reader)
 }
 
 /// Implements [`read_jsonl`] without generics, so that the parser is compiled only once.
-fn read_history(mut reader: &mut dyn BufRead) -> Result<History, ReadError> {
+fn read_history(mut reader: &mut dyn BufRead) -> Result<RunHistory, ReadError> {
     let mut builder = HistoryBuilder::default();
     let mut buffer = Vec::with_capacity(256);
     let mut line = 0;

@@ -32,8 +32,8 @@ impl ReportedVersions {
 
     /// Adds the field to a record that has no other details.
     pub fn attach(version: u64, record: &mut Record) {
-        let number = i64::try_from(version).map_or_else(|_| Datum::Exact(version.to_string().into()), Datum::Int);
-        record.details = Some(Box::new(Datum::Map(vec![(Datum::keyword(Self::FIELD), number)])));
+        let entry = (Datum::keyword(Self::FIELD), Datum::unsigned(version));
+        record.details = Some(Box::new(Datum::Map(vec![entry])));
     }
 
     /// Reads the versions in a run's history. Malformed lines are skipped, because the reader of the

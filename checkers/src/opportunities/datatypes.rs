@@ -16,8 +16,8 @@ use crate::datatypes::logs::messages::polled_per_key;
 use crate::datatypes::queues::queue::Batches;
 use crate::datatypes::sets::elements::removed;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 
 const MORE_OPERATIONS: &str = "raise `rate`, lower `keys`, or put every operation in `mix`";
 const MORE_CONCURRENCY: &str = "raise `clients`, `rate` or `bursts`, use a few `keys`, or put every operation in `mix`";
@@ -26,7 +26,7 @@ const MORE_CONCURRENCY: &str = "raise `clients`, `rate` or `bursts`, use a few `
 type Target<'r> = (Option<&'r Datum>, Option<&'r Datum>);
 
 /// Returns the counts for a model, or `None` if it has none.
-pub(super) fn count(model: &str, operations: &[RecordedOperation<'_>]) -> Option<Vec<Opportunity>> {
+pub(super) fn count(model: &str, operations: &[PairedOperation<'_>]) -> Option<Vec<Opportunity>> {
     Some(match model {
         "bank" => bank(operations),
         "set" => vec![lost_add(operations)],
@@ -49,19 +49,19 @@ pub(super) fn count(model: &str, operations: &[RecordedOperation<'_>]) -> Option
 
 /// Lists the matching operations under their keys.
 fn by_key<'r>(
-    operations: &[RecordedOperation<'r>],
-    includes: impl Fn(&RecordedOperation<'r>) -> bool,
+    operations: &[PairedOperation<'r>],
+    includes: impl Fn(&PairedOperation<'r>) -> bool,
 ) -> Spans<Target<'r>> {
     let included = operations.iter().filter(|operation| includes(operation));
     included.map(|operation| ((operation.key(), None), Span::of(operation))).collect()
 }
 
-fn successful_reads<'r>(operations: &[RecordedOperation<'r>]) -> Spans<Target<'r>> {
+fn successful_reads<'r>(operations: &[PairedOperation<'r>]) -> Spans<Target<'r>> {
     by_key(operations, |operation| is_read(operation.f()) && operation.is_ok())
 }
 
-fn bank<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Opportunity> {
-    let moves_money = |operation: &RecordedOperation<'_>| {
+fn bank<'r>(operations: &[PairedOperation<'r>]) -> Vec<Opportunity> {
+    let moves_money = |operation: &PairedOperation<'_>| {
         operation.f() == "transfer" && parties(operation.argument()).is_none_or(|[from, to]| from != to)
     };
     let reads = successful_reads(operations);
@@ -97,13 +97,13 @@ fn bank<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Opportunity> {
     ]
 }
 
-fn lost_add(operations: &[RecordedOperation<'_>]) -> Opportunity {
+fn lost_add(operations: &[PairedOperation<'_>]) -> Opportunity {
     let adds = by_key(operations, |operation| matches!(operation.f(), "add" | "broadcast") || is_write(operation.f()));
     let count = following(&successful_reads(operations), &adds);
     Opportunity::essential("lost-add", count, "reads after an acknowledged add", MORE_OPERATIONS)
 }
 
-fn vanished_element(operations: &[RecordedOperation<'_>]) -> Opportunity {
+fn vanished_element(operations: &[PairedOperation<'_>]) -> Opportunity {
     let sightings = by_key(operations, |operation| {
         is_read(operation.f()) && operation.value().items().is_some_and(|elements| !elements.is_empty())
     });
@@ -111,13 +111,13 @@ fn vanished_element(operations: &[RecordedOperation<'_>]) -> Opportunity {
     Opportunity::essential("vanished-element", count, "reads after a read that returned an element", MORE_OPERATIONS)
 }
 
-fn resurrected_element(operations: &[RecordedOperation<'_>]) -> Opportunity {
+fn resurrected_element(operations: &[PairedOperation<'_>]) -> Opportunity {
     let removals = by_key(operations, |operation| !removed(operation).is_empty());
     let count = following(&successful_reads(operations), &removals);
     Opportunity::essential("resurrected-element", count, "reads after an acknowledged removal", MORE_OPERATIONS)
 }
 
-fn wrong_sum(operations: &[RecordedOperation<'_>]) -> Opportunity {
+fn wrong_sum(operations: &[PairedOperation<'_>]) -> Opportunity {
     // An increment that returns the new total also reads the counter.
     let reads = by_key(operations, |operation| {
         is_read(operation.f()) || (operation.value().as_int().is_some() && operation.value() != operation.argument())
@@ -128,13 +128,13 @@ fn wrong_sum(operations: &[RecordedOperation<'_>]) -> Opportunity {
     Opportunity::essential("wrong-sum", count, "reads during or after an add", MORE_OPERATIONS)
 }
 
-fn dequeued_elements(anomaly: &'static str, operations: &[RecordedOperation<'_>]) -> Opportunity {
+fn dequeued_elements(anomaly: &'static str, operations: &[PairedOperation<'_>]) -> Opportunity {
     let batches = Batches::of(operations);
     let count = operations.iter().map(|operation| batches.dequeued(operation).len() as u64).sum();
     Opportunity::essential(anomaly, count, "dequeued elements", MORE_OPERATIONS)
 }
 
-fn lost_element(operations: &[RecordedOperation<'_>]) -> Opportunity {
+fn lost_element(operations: &[PairedOperation<'_>]) -> Opportunity {
     let enqueues = by_key(operations, |operation| operation.f() == "enqueue");
     let dequeues = by_key(operations, |operation| matches!(operation.f(), "dequeue" | "drain"));
 
@@ -142,13 +142,13 @@ fn lost_element(operations: &[RecordedOperation<'_>]) -> Opportunity {
     Opportunity::essential("lost-element", concurrent_or_preceding(&enqueues, &dequeues), needs, MORE_OPERATIONS)
 }
 
-fn is_acquire(operation: &RecordedOperation<'_>) -> bool {
+fn is_acquire(operation: &PairedOperation<'_>) -> bool {
     acquires(operation.f()) == Some(true)
 }
 
 /// Counts the acquires, whatever their outcome, that overlap a hold. A hold lasts from the start of a
 /// successful acquire to the end of its release.
-fn two_holders(operations: &[RecordedOperation<'_>]) -> Opportunity {
+fn two_holders(operations: &[PairedOperation<'_>]) -> Opportunity {
     let mut releases = BTreeMap::new();
     let mut holds = Vec::new();
     for operation in operations.iter().rev() {
@@ -167,7 +167,7 @@ fn two_holders(operations: &[RecordedOperation<'_>]) -> Opportunity {
     Opportunity::essential("two-holders", count, needs, "raise `clients` or `hold`, or lower `keys`")
 }
 
-fn fenced_lock(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
+fn fenced_lock(operations: &[PairedOperation<'_>]) -> Vec<Opportunity> {
     let grants = succeeded(&by_key(operations, is_acquire));
     let help = "raise `rate` or `writes_per_key`, or lower `keys` or `hold`";
     vec![
@@ -186,7 +186,7 @@ fn fenced_lock(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
     ]
 }
 
-fn watch(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
+fn watch(operations: &[PairedOperation<'_>]) -> Vec<Opportunity> {
     // The node of each stream that has delivered events and has not been interrupted since.
     let mut open = BTreeMap::new();
     let mut started = BTreeSet::new();
@@ -196,7 +196,7 @@ fn watch(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
     let mut deletes = 0;
     for watch in operations.iter().filter(|operation| is_watch(operation.f())) {
         let stream = (watch.key(), watch.client());
-        let node = watch.invocation.node.as_deref();
+        let node = watch.invocation().node().map(|node| &**node);
         let was_open = open.remove(&stream) == Some(node);
         timeouts += u64::from(was_open && watch.outcome == Outcome::Info);
         let Some(events) = events(watch) else { continue };
@@ -231,8 +231,8 @@ fn watch(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
     ]
 }
 
-fn decreasing_revision(operations: &[RecordedOperation<'_>]) -> Opportunity {
-    let revision = |operation: &RecordedOperation<'_>| {
+fn decreasing_revision(operations: &[PairedOperation<'_>]) -> Opportunity {
+    let revision = |operation: &PairedOperation<'_>| {
         if operation.f() == "revision" { operation.result()?.as_int() } else { None }
     };
     let lowest = operations.iter().filter_map(revision).min();
@@ -253,7 +253,7 @@ fn log(polled_per_key: &[u64]) -> Vec<Opportunity> {
     ]
 }
 
-fn unique_ids(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
+fn unique_ids(operations: &[PairedOperation<'_>]) -> Vec<Opportunity> {
     let requests = by_key(operations, |operation| operation.f() == "generate");
     vec![
         Opportunity::essential(
@@ -271,11 +271,11 @@ fn unique_ids(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
     ]
 }
 
-fn is_cas(operation: &RecordedOperation<'_>) -> bool {
+fn is_cas(operation: &PairedOperation<'_>) -> bool {
     matches!(operation.f(), "cas" | "compare-and-set")
 }
 
-fn compare_and_set(operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
+fn compare_and_set(operations: &[PairedOperation<'_>]) -> Vec<Opportunity> {
     let changes = by_key(operations, |operation| is_cas(operation) || is_write(operation.f()));
     let observers = by_key(operations, |operation| is_cas(operation) || is_read(operation.f()));
 

@@ -9,6 +9,8 @@ mod spans;
 mod transactions;
 
 use crate::checker::case::Case;
+use crate::checker::per_key::all_operations;
+use crate::history::History;
 use crate::selection::registry::find;
 use crate::transactions::level::Level;
 
@@ -60,7 +62,8 @@ impl Opportunity {
 /// ```
 pub fn opportunities(case: &Case, model: &str) -> Option<Opportunities> {
     let model = find(model)?.name;
-    let operations = case.recorded_operations().ok()?.all;
+    let history = History::of(case.recording.as_ref()?);
+    let operations = all_operations(&history).ok()?;
 
     let mut counts = match Level::find(model) {
         Some(level) => transactions::count(level, &operations),

@@ -1,7 +1,7 @@
 //! Counts the operations that overlap or follow another operation on the same target, in
 //! O(n log n). A *target* is whatever two operations must share, such as a key or a pair of keys.
 
-use crate::history::recording::pairing::RecordedOperation;
+use crate::history::operation::PairedOperation;
 
 /// The positions in the history between which an operation ran.
 #[derive(Clone, Copy, Debug)]
@@ -16,7 +16,7 @@ pub(super) struct Span {
 impl Span {
     /// An indeterminate operation counts only at its start. Otherwise one timeout would make a single
     /// client look concurrent for the rest of the history.
-    pub(super) fn of(operation: &RecordedOperation<'_>) -> Span {
+    pub(super) fn of(operation: &PairedOperation<'_>) -> Span {
         let began = operation.began;
         let is_ok = operation.is_ok();
         Span { id: operation.index().0, began, ended: operation.ended.unwrap_or(began), is_ok }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use super::Opportunity;
 use super::spans::{Span, Spans, concurrent, concurrent_or_following, following};
 use crate::history::event::Outcome;
-use crate::history::recording::pairing::RecordedOperation;
+use crate::history::operation::PairedOperation;
 use crate::history::transactions::micro_operations::{Function, list_items, parse_micro_operation};
 use crate::transactions::level::{Cycles, Level};
 use crate::verdict::anomaly::Anomaly;
@@ -64,7 +64,7 @@ fn updates(access: Access) -> bool {
 }
 
 /// Returns the counts for the anomalies that the level forbids, the most characteristic first.
-pub(super) fn count(level: Level, operations: &[RecordedOperation<'_>]) -> Vec<Opportunity> {
+pub(super) fn count(level: Level, operations: &[PairedOperation<'_>]) -> Vec<Opportunity> {
     let history = Transactions::of(operations);
     let cycles = level.cycles();
     let mut counts = Vec::new();
@@ -134,7 +134,7 @@ impl Transaction {
 }
 
 impl Transactions {
-    fn of(operations: &[RecordedOperation<'_>]) -> Transactions {
+    fn of(operations: &[PairedOperation<'_>]) -> Transactions {
         let mut history = Transactions { all: Vec::new(), has_registers: false };
         let mut numbers = BTreeMap::new();
         for operation in operations {

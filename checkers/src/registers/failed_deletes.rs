@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::history::event::{Function, History, Outcome};
+use crate::history::event::{Function, Outcome, RunHistory};
 use crate::history::versions::ReportedVersions;
 use crate::verdict::{Judgement, Verdict};
 
 /// Makes the verdict a violation if a read returned a tombstone that only a failed delete explains.
-pub(crate) fn check(history: &History, versions: &ReportedVersions, mut verdict: Verdict) -> Verdict {
+pub(crate) fn check(history: &RunHistory, versions: &ReportedVersions, mut verdict: Verdict) -> Verdict {
     let mut failed = BTreeMap::new();
     let mut possible = BTreeSet::new();
     for delete in history.operations.iter().filter(|operation| operation.f == Function::Delete) {

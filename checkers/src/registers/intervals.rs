@@ -11,7 +11,7 @@
 
 use crate::history::event::Function;
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
-use crate::util::text::{self, counted};
+use crate::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -218,7 +218,7 @@ fn explain(
 ) {
     let key = registers.key_of(read);
     let value = registers.text_of(read.value());
-    verdict.explanation.push(format!("Key {key}: {} read {value} ({}).", read.process, read.index));
+    verdict.explanation.push(format!("Key {key}: {} read {value} ({}).", registers.process(read), read.index));
     verdict.involve(read.index);
     if returned.is_none() && !read.absent {
         verdict
@@ -233,7 +233,11 @@ fn explain(
     };
     if let Some(returned) = returned {
         verdict.involve(returned.index);
-        verdict.explanation.push(text::capitalized(&format!("{} {}.", returned.process, describe(returned))));
+        verdict.explanation.push(registers.labels.sentence(&format!(
+            "{} {}.",
+            registers.process(returned),
+            describe(returned)
+        )));
     }
 
     if let Some(missed) = missed {
@@ -244,9 +248,9 @@ fn explain(
         } else {
             after
         };
-        verdict.explanation.push(text::capitalized(&format!(
+        verdict.explanation.push(registers.labels.sentence(&format!(
             "{} {}{after}. That operation completed before the read began, so the read of {value} is stale.",
-            missed.process,
+            registers.process(missed),
             describe(missed)
         )));
     }

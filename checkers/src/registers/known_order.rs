@@ -15,7 +15,7 @@ use crate::checker::semantics::Semantics;
 use crate::history::event::Function;
 use crate::history::registers::{OPEN, Registers};
 use crate::util::hash::PairMap;
-use crate::util::text::{capitalized, format_seconds};
+use crate::util::text::capitalized;
 use crate::verdict::{Judgement, Verdict};
 
 /// The bounds on the position of one operation's version in the order of its key.
@@ -424,6 +424,6 @@ impl<'h> KnownOrder<'h> {
             Function::Delete => "deleted the key".to_owned(),
             _ => format!("wrote {}", self.graph.registers.text_of(op.value())),
         };
-        format!("{} {action} at {} ({})", op.process, format_seconds(op.invoked), op.index)
+        format!("{} {action} at {} ({})", self.graph.registers.process(op), self.graph.registers.start(op), op.index)
     }
 }

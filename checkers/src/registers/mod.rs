@@ -8,6 +8,7 @@ pub(crate) mod atomicity;
 pub(crate) mod causality;
 pub(crate) mod failed_deletes;
 pub(crate) mod fast_path;
+pub(crate) mod input;
 mod intervals;
 pub(crate) mod known_order;
 pub(crate) mod reads_from;

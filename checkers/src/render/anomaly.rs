@@ -8,7 +8,7 @@
 use hearsay_support::svg::{LINE, MARGIN, Panel, WRONG, arrow, heading, picture, shortened};
 use maud::html;
 
-use crate::checker::case::Case;
+use crate::history::History;
 use crate::history::transactions::TransactionHistory;
 use crate::transactions::checker::transactions;
 use crate::transactions::finding::Finding;
@@ -105,9 +105,9 @@ fn color(label: &str) -> &'static str {
 }
 
 /// Returns the title and panel of the anomaly that violates a level, if there is one.
-pub(crate) fn violation_panel(case: &Case, level: Level, options: &CheckOptions) -> Option<(String, Panel)> {
-    let history = transactions(case).ok()?;
-    let checker = LevelChecker::new(&history, &options.transactions);
+pub(crate) fn violation_panel(history: &History<'_>, level: Level, options: &CheckOptions) -> Option<(String, Panel)> {
+    let history = transactions(history).ok()?;
+    let checker = LevelChecker::new(history, &options.transactions);
     let broken_by = check_with_exemptions(&checker, level, options).verdict.broken_by?;
-    Some((title(&broken_by), anomaly_panel(&history, &broken_by)))
+    Some((title(&broken_by), anomaly_panel(history, &broken_by)))
 }

@@ -12,7 +12,6 @@ use super::faults::Bands;
 use super::operations::{EventTime, OperationText, RenderedOperations, Span};
 use crate::checker::case::Case;
 use crate::history::event::{OpIndex, Outcome, ProcessId};
-use crate::selection::relabel::Relabeler;
 use crate::util::text;
 
 /// The width of the column of process names, in pixels.
@@ -52,7 +51,7 @@ struct Bar {
 }
 
 impl Bar {
-    fn new(span: Span, lane: usize, OperationText { text, error }: OperationText) -> Bar {
+    fn new(span: Span, lane: usize, OperationText { text, error, .. }: OperationText) -> Bar {
         let ending = match span.outcome {
             Outcome::Ok => "",
             Outcome::Fail => ", failed",
@@ -140,19 +139,20 @@ impl Axis {
     }
 }
 
-/// Renders the operations at the indices `shown`, to explain the verdict of `checker`.
+/// Renders the operations at the indices `shown`.
 pub(super) fn lanes(
     case: &Case,
-    checker: &str,
     operations: &RenderedOperations<'_>,
     shown: &[usize],
     highlights: &Highlights,
 ) -> Panel {
     let mut processes: Vec<ProcessId> = Vec::new();
+    let mut names = Vec::new();
     let bar = |at: &usize| {
         let span = operations.spans[*at];
         let lane = processes.iter().position(|process| *process == span.process).unwrap_or_else(|| {
             processes.push(span.process);
+            names.push(operations.label(*at).process.to_string());
             processes.len() - 1
         });
         Bar::new(span, lane, operations.label(*at))
@@ -168,8 +168,6 @@ pub(super) fn lanes(
 
     let top = bands.height() + 20.0;
     let bottom = top + LANE_HEIGHT * processes.len() as f64;
-    let mut names = Relabeler::new(case, checker);
-    let names: Vec<String> = processes.iter().map(|process| names.names(&process.to_string())).collect();
     let points = points(&bars, &axis, highlights);
 
     let body = html! {

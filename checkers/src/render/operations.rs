@@ -1,14 +1,12 @@
-//! A uniform view of any case's operations for timelines: each has an interval and a label.
+//! The operations of a history as timelines draw them: each has an interval and a label.
 
 use std::collections::BTreeMap;
 
-use crate::checker::case::Case;
-use crate::history::event::{Function, OpIndex, Operation, Outcome, ProcessId};
-use crate::history::recording::pairing::RecordedOperation;
+use crate::history::History;
+use crate::history::event::{Function, OpIndex, Outcome, ProcessId};
+use crate::history::operation::PairedOperation;
+use crate::history::recording::Process;
 use crate::history::transactions::{Transaction, TransactionHistory, TransactionId, notation};
-use crate::selection::relabel::time_origin;
-use crate::transactions::checker::transactions;
-use crate::util::text;
 
 /// The interval and outcome of an operation.
 #[derive(Clone, Copy, Debug)]
@@ -30,7 +28,7 @@ pub(super) struct EventTime {
     pub(super) time: Option<u64>,
 }
 
-/// All operations of a case, in invocation order.
+/// All operations of a history, in invocation order.
 pub(super) struct RenderedOperations<'c> {
     pub(super) spans: Vec<Span>,
     label: Box<dyn Fn(usize) -> OperationText + 'c>,
@@ -38,20 +36,18 @@ pub(super) struct RenderedOperations<'c> {
 
 /// The label of an operation.
 pub(super) struct OperationText {
+    pub(super) process: Process,
     pub(super) text: String,
     /// The reason why the operation failed or is indeterminate.
     pub(super) error: Option<String>,
 }
 
 impl<'c> RenderedOperations<'c> {
-    /// Returns `None` if the case has no operations or its records cannot be paired.
-    pub(super) fn of(case: &'c Case) -> Option<RenderedOperations<'c>> {
-        let rendered = match &case.recording {
-            Some(recording) => RenderedOperations::recorded(case, recording.operations().ok()?.all),
-            None => match transactions(case) {
-                Ok(history) => RenderedOperations::transactions(history.into_owned()),
-                Err(_) => RenderedOperations::registers(case)?,
-            },
+    /// Returns `None` if the history has no operations.
+    pub(super) fn of(history: &'c History<'_>) -> Option<RenderedOperations<'c>> {
+        let rendered = match history.transactions() {
+            Ok(Some(transactions)) if history.has_only_transactions() => RenderedOperations::transactions(transactions),
+            transactions => RenderedOperations::operations(history, transactions.ok().flatten()),
         };
         Some(rendered).filter(|rendered| !rendered.spans.is_empty())
     }
@@ -60,41 +56,36 @@ impl<'c> RenderedOperations<'c> {
         (self.label)(at)
     }
 
-    /// Builds the view of a recording, a history with arbitrary operations and values.
-    fn recorded(case: &'c Case, operations: Vec<RecordedOperation<'c>>) -> RenderedOperations<'c> {
-        let start = time_origin(case, &case.history);
+    fn operations(history: &'c History<'_>, transactions: Option<&'c TransactionHistory>) -> RenderedOperations<'c> {
         let moment = |position: u32, time: Option<u64>| EventTime {
-            order: u64::from(position),
-            time: time.map(|time| time.saturating_sub(start)),
+            order: time.filter(|_| history.is_run_log()).unwrap_or(position.into()),
+            time,
         };
-        let span = |operation: &RecordedOperation<'_>| Span {
+        let span = |operation: PairedOperation<'_>| Span {
             index: operation.index(),
             process: operation.client(),
             outcome: operation.outcome,
             began: moment(operation.began, operation.invoked_at()),
             ended: operation.ended.map(|position| moment(position, operation.ended_at())),
         };
-        let spans = operations.iter().map(span).collect();
+        let spans = history.operations().map(span).collect();
 
-        let history = transactions(case).ok();
-        let ids: BTreeMap<OpIndex, TransactionId> = history
-            .iter()
-            .flat_map(|history| history.iter().map(|(id, transaction)| (transaction.index, id)))
-            .collect();
+        let all = transactions.into_iter().flat_map(TransactionHistory::iter);
+        let ids: BTreeMap<OpIndex, TransactionId> = all.map(|(id, transaction)| (transaction.index, id)).collect();
         let label = move |at: usize| {
-            let operation = &operations[at];
-            let text = match (&history, ids.get(&operation.index())) {
-                (Some(history), Some(id)) => transaction_text(history, *id),
-                _ => recorded_text(operation),
+            let operation = history.operation(at as u32);
+            let text = match (transactions, ids.get(&operation.index())) {
+                (Some(transactions), Some(id)) => transaction_text(transactions, *id),
+                _ => operation_text(&operation, history.is_run_log()),
             };
-            let error = operation.completion.and_then(|record| record.error.as_ref()).map(|error| error.to_string());
-            OperationText { text, error }
+            let error = operation.completion().and_then(|event| event.error()).map(ToString::to_string);
+            OperationText { process: operation.process().clone(), text, error }
         };
         RenderedOperations { spans, label: Box::new(label) }
     }
 
-    /// Builds the view of a history of transactions.
-    fn transactions(history: TransactionHistory) -> RenderedOperations<'c> {
+    /// Builds the view of transactions that have no events.
+    fn transactions(history: &'c TransactionHistory) -> RenderedOperations<'c> {
         let span = |(id, transaction): (TransactionId, &Transaction)| {
             // Without a real-time order, give each transaction its own instant.
             let is_timed = history.is_timed();
@@ -108,31 +99,15 @@ impl<'c> RenderedOperations<'c> {
             }
         };
         let spans = history.iter().map(span).collect();
-        let text = move |at| transaction_text(&history, TransactionId(at as u32));
-        RenderedOperations { spans, label: Box::new(move |at| OperationText { text: text(at), error: None }) }
-    }
-
-    /// Builds the view of register operations. Returns `None` if their values are not numbers.
-    fn registers(case: &'c Case) -> Option<RenderedOperations<'c>> {
-        let history = case.named_history().ok()?;
-        if case.registers.as_ref().is_some_and(|registers| registers.values.is_some()) {
-            return None;
-        }
-        let start = time_origin(case, &history);
-        let moment = |time: u64| EventTime { order: time, time: Some(time.saturating_sub(start)) };
-        let span = |operation: &Operation| Span {
-            index: operation.index,
-            process: operation.process,
-            outcome: operation.outcome,
-            began: moment(operation.invoked),
-            ended: operation.completed.map(moment),
-        };
-        let spans = history.operations.iter().map(span).collect();
         let label = move |at: usize| {
-            let operation = &history.operations[at];
-            OperationText { text: register_text(operation), error: operation.remark() }
+            let id = TransactionId(at as u32);
+            OperationText {
+                process: history.process(history.transaction(id)),
+                text: transaction_text(history, id),
+                error: None,
+            }
         };
-        Some(RenderedOperations { spans, label: Box::new(label) })
+        RenderedOperations { spans, label: Box::new(label) }
     }
 }
 
@@ -141,27 +116,19 @@ fn transaction_text(history: &TransactionHistory, id: TransactionId) -> String {
     operations.map(|operation| notation::operation_text(history, *operation)).collect::<Vec<_>>().join(" ")
 }
 
-fn recorded_text(operation: &RecordedOperation<'_>) -> String {
+fn operation_text(operation: &PairedOperation<'_>, is_run_log: bool) -> String {
     let f = operation.f();
     let value = operation.value();
     // A read that did not succeed has no result to show.
-    let value = (operation.is_ok() || !value.is_nil()).then(|| value.to_string());
+    let value = match value {
+        _ if !value.is_nil() => Some(value.to_string()),
+        _ if !operation.is_ok() || (is_run_log && f != Function::Read.as_str()) => None,
+        _ => Some(if is_run_log { "null" } else { "nil" }.to_owned()),
+    };
     let separator = if matches!(f, "read" | "write") { " = " } else { " " };
     let key = operation.key().map(|key| format!(" {key}")).unwrap_or_default();
     match value {
         Some(value) => format!("{f}{key}{separator}{value}"),
         None => format!("{f}{key}"),
-    }
-}
-
-fn register_text(operation: &Operation) -> String {
-    let f = operation.f;
-    let key = &operation.key;
-    let value = text::format_value(operation.value);
-    match f {
-        Function::Read if operation.outcome == Outcome::Ok => format!("read {key} = {value}"),
-        Function::Write => format!("write {key} = {value}"),
-        Function::Add => format!("add {key} + {value}"),
-        f => format!("{} {key}", f.as_str()),
     }
 }

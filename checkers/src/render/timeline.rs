@@ -41,10 +41,11 @@ pub fn violation_svg(case: &Case, verdict: &Verdict, options: &CheckOptions) -> 
     let Some(level) = Level::ALL.into_iter().find(|level| level.name() == verdict.checker) else {
         return timeline_svg(case, verdict);
     };
-    let (anomaly, cycle) = violation_panel(case, level, options)?;
+    let history = case.to_history();
+    let (anomaly, cycle) = violation_panel(&history, level, options)?;
     let mut panels = vec![heading(&title(verdict), &[anomaly]), cycle];
     panels.extend(
-        RenderedOperations::of(case).and_then(|rendered| timeline(case, &rendered, verdict)).into_iter().flatten(),
+        RenderedOperations::of(&history).and_then(|rendered| timeline(case, &rendered, verdict)).into_iter().flatten(),
     );
     Some(picture(&title(verdict), &panels))
 }
@@ -52,7 +53,8 @@ pub fn violation_svg(case: &Case, verdict: &Verdict, options: &CheckOptions) -> 
 /// Renders a timeline that highlights the operations that a verdict names, each with the previous
 /// and next operation of its process. Returns `None` if the verdict names none.
 pub fn timeline_svg(case: &Case, verdict: &Verdict) -> Option<String> {
-    let rendered = RenderedOperations::of(case)?;
+    let history = case.to_history();
+    let rendered = RenderedOperations::of(&history)?;
     let mut panels = timeline(case, &rendered, verdict)?;
     let mut sentences = verdict.explanation.clone();
     let named = named_indices(&rendered, &verdict.operations).len();
@@ -79,7 +81,7 @@ fn timeline(case: &Case, rendered: &RenderedOperations<'_>, verdict: &Verdict) -
         }
     }
     let marks = Highlights { named: verdict.operations.clone(), order: BTreeMap::new() };
-    (!shown.is_empty()).then(|| panels(case, &verdict.checker, rendered, &Vec::from_iter(shown), &marks))
+    (!shown.is_empty()).then(|| panels(case, rendered, &Vec::from_iter(shown), &marks))
 }
 
 fn named_indices(rendered: &RenderedOperations<'_>, named: &[OpIndex]) -> Vec<usize> {
@@ -95,22 +97,17 @@ fn untimed(rendered: &RenderedOperations<'_>) -> Option<String> {
 }
 
 /// Renders the swimlanes, below an overview if the history is long or has faults.
-fn panels(
-    case: &Case,
-    checker: &str,
-    rendered: &RenderedOperations<'_>,
-    shown: &[usize],
-    marks: &Highlights,
-) -> Vec<Panel> {
+fn panels(case: &Case, rendered: &RenderedOperations<'_>, shown: &[usize], marks: &Highlights) -> Vec<Panel> {
     let is_named = |span: &Span| marks.named.contains(&span.index);
     let is_large = rendered.spans.len() > SHOWN_MAX || !case.faults.is_empty();
     let above = if is_large { overview(rendered, &case.faults, shown, is_named) } else { None };
-    above.into_iter().chain([lanes(case, checker, rendered, shown, marks)]).collect()
+    above.into_iter().chain([lanes(case, rendered, shown, marks)]).collect()
 }
 
 /// Renders the beginning of a history, the operations that its verdicts name, and a witness order.
 fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Option<String> {
-    let rendered = RenderedOperations::of(case)?;
+    let history = case.to_history();
+    let rendered = RenderedOperations::of(&history)?;
     let with = |judgement| verdicts.iter().filter(move |verdict| verdict.judgement == judgement);
     let explained = with(Judgement::Holds).find_map(|verdict| {
         let orders = linearizations(case, &verdict.checker, options);
@@ -152,7 +149,7 @@ fn history_svg(case: &Case, verdicts: &[Verdict], options: &CheckOptions) -> Opt
     };
     let marks = Highlights { named, order: order(&rendered, &shown, orders) };
     let mut all = vec![heading(&title, &sentences)];
-    all.extend(panels(case, first.map_or("", |first| &first.checker), &rendered, &shown, &marks));
+    all.extend(panels(case, &rendered, &shown, &marks));
     Some(picture(&title, &all))
 }
 

@@ -10,14 +10,13 @@
 //! observations is no evidence, so its verdict is `unknown`. Two calls are *tied* if one starts at
 //! the instant at which the previous call of the same client ended.
 
-use std::collections::BTreeMap;
-
 use hearsay_support::parallel;
 
 use super::counterexample::{Borrowed, Core, Why, core};
-use super::explanation::{explain_core, named};
+use super::explanation::{Describe, explain_core, named};
 use super::frontier::{Called, Effect, Ended, Limits, SequentialModel};
-use super::objects::{Calls, Elements, Object, objects, objects_of_history};
+use super::objects::{Calls, Elements, Object, describe_register_op, describer, object_of_key, objects};
+use super::shortcuts::beam;
 use super::shortcuts::known_order::Decided;
 use super::shortcuts::two_atomic::{Access, TimingResult, check_last_two};
 use super::shortcuts::versioned::{self, Register};
@@ -25,19 +24,20 @@ use super::shortcuts::{appends, duplicate_writes};
 use super::specs::append::{AppendCall, AppendModel};
 use super::specs::register::{CasRegister, LastVersions, RegisterCall};
 use super::tied_times::{TiedCalls, TiedResult, linearize_with_ties};
-use crate::history::event::History;
-use crate::history::recording::Recording;
-use crate::history::recording::datum::Datum;
-use crate::history::registers::from_recording::INITIAL_ZERO_ASSUMPTION;
+use crate::history::History;
+use crate::history::by_key::KeyHistory;
+use crate::history::empty_reads::INITIAL_ZERO_ASSUMPTION;
+use crate::history::registers::Registers;
 use crate::util::text::{self, counted};
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
+use crate::verdict::combine::Vacuous;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{Inconclusive, Reason};
+use crate::verdict::reason::{Inconclusive, Reason, no_real_time};
 use crate::verdict::{Judgement, Verdict};
 
 /// The maximum number of register values for which minimization tries every value as the starting
 /// state.
-const ANY_STATE_MAX: usize = 64;
+const ANY_STATE_MAX: u32 = 64;
 /// The maximum number of calls for which a search is run only to explain a known violation.
 const EXPLAINED_CALLS_MAX: usize = 64;
 /// The step limit of that explanatory search.
@@ -79,71 +79,38 @@ where
     }
 }
 
-/// Checks a recording of compare-and-set registers or appendable values, key by key.
+/// Checks a history of compare-and-set registers or appendable values, key by key.
 ///
 /// # Errors
-/// Returns an error if the recording contains other kinds of operations or values.
-pub(crate) fn check_recording(checker: &str, recording: &Recording, options: &CheckOptions) -> Result<Verdict, String> {
-    let objects = objects(recording)?;
+/// Returns an error if the history contains other kinds of operations or values.
+pub(crate) fn check_history(checker: &str, history: &History<'_>, options: &CheckOptions) -> Result<Verdict, String> {
+    let objects = objects(history, options.threads)?;
     let mut verdict = Verdict::new(checker);
     verdict.assumptions.push("The records are in real-time order.".to_owned());
-    if recording.no_real_time {
-        return Ok(
-            verdict.unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.")
-        );
+    if !history.has_real_time() {
+        return Ok(verdict.inconclusive(no_real_time()));
     }
-    Ok(check_linearizability(&objects, recording.reading.starts_empty, options, verdict))
+    Ok(check_linearizability(&objects, &describer(history), options, verdict))
 }
 
-/// Checks keys whose written values are not unique, and merges in `others`, the verdict on the
-/// remaining keys.
-pub(crate) fn check_duplicate_writes(history: &History, options: &CheckOptions, others: Verdict) -> Verdict {
-    let objects = objects_of_history(history);
-    let mut verdict = Verdict::new(&others.checker);
+/// Checks some keys of plain registers by a search.
+pub(crate) fn check_keys(
+    checker: &str,
+    registers: &Registers,
+    keys: &[&KeyHistory<'_>],
+    options: &CheckOptions,
+) -> Verdict {
+    let objects = parallel::map(keys, options.threads, |key| object_of_key(registers, key));
+    let mut verdict = Verdict::new(checker);
     verdict.assume_one_clock(options);
-    let mut verdict = check_linearizability(&objects, false, options, verdict);
-    if verdict.judgement != Judgement::Violated && others.reason().is_some_and(|reason| !reason.is_vacuous()) {
-        let mut undecided = others;
-        undecided.add_evidence(verdict.evidence);
-        return undecided;
-    }
-    if verdict.judgement == Judgement::Holds && others.judgement == Judgement::Holds {
-        verdict.explanation.extend(others.explanation);
-    }
-    verdict.add_evidence(others.evidence);
-    verdict
+    check_linearizability(&objects, &|number| describe_register_op(registers, number), options, verdict)
 }
 
-/// Searches for a linearization of keys whose version graph shows no violation. A violation or an
-/// inconclusive search replaces `verdict`, whose evidence counts are retained.
-pub(crate) fn confirm_by_search(history: &History, options: &CheckOptions, verdict: Verdict) -> Verdict {
-    let objects = objects_of_history(history);
-    let begun = Verdict { assumptions: verdict.assumptions.clone(), ..Verdict::new(&verdict.checker) };
-    let found = check_linearizability(&objects, false, options, begun);
-    match found.judgement {
-        Judgement::Violated => {
-            let mut found = Verdict { evidence: BTreeMap::new(), ..found };
-            found.add_evidence(verdict.evidence);
-            found
-        }
-        // A lack of observations after a write does not cast doubt on the order.
-        Judgement::Unknown if found.reason() != Some(Reason::NothingToJudge) => {
-            let reason = found.reason().expect("an unknown result has a reason");
-            Verdict { explanation: Vec::new(), ..verdict }.unknown(reason, found.explanation.join(" "))
-        }
-        Judgement::Unknown | Judgement::Holds => verdict,
-    }
-}
-
-/// Returns true if the search finds a linearization of a single-key history.
-pub(crate) fn is_linearizable(key_history: &History, budget: &Budget) -> bool {
-    objects_of_history(key_history).iter().all(|object| match &object.calls {
-        Calls::Register { calls, tied_calls, .. } => {
-            let found = linearize_with_ties(&CasRegister, &[0], calls, tied_calls.as_ref(), Limits { budget });
-            matches!(found, TiedResult::Ended(Ended::Linearizable))
-        }
-        Calls::Text { .. } => false,
-    })
+/// Returns true if the search finds a linearization of a key.
+pub(crate) fn is_linearizable(registers: &Registers, key: &KeyHistory<'_>, budget: &Budget) -> bool {
+    let Calls::Register { calls, tied_calls, .. } = object_of_key(registers, key).calls else { return false };
+    let found = linearize_with_ties(&CasRegister, &[0], &calls, tied_calls.as_ref(), Limits { budget });
+    matches!(found, TiedResult::Ended(Ended::Linearizable))
 }
 
 /// Evidence counts from keys that were already checked by another algorithm.
@@ -159,14 +126,16 @@ pub(crate) struct PriorCounts {
 /// already known to satisfy this.
 pub(crate) fn check_two_atomic(
     checker: &str,
-    history: &History,
+    registers: &Registers,
+    keys: &[KeyHistory<'_>],
     options: &CheckOptions,
     before: PriorCounts,
 ) -> Verdict {
-    let objects = objects_of_history(history);
+    let objects = parallel::map(keys, options.threads, |key| object_of_key(registers, key));
+    let describe = |number| describe_register_op(registers, number);
     let mut verdict = Verdict::new(checker);
     verdict.assume_one_clock(options);
-    check_objects(&objects, verdict, options, "not-2-atomic", before, |object| match &object.calls {
+    check_objects(&objects, &describe, verdict, options, "not-2-atomic", before, |object| match &object.calls {
         Calls::Register { calls, tied_calls, .. } => {
             let outcome = check_register_two_atomic(calls, tied_calls.as_ref(), &options.budget);
             (outcome, count_observations(&CasRegister, calls), None)
@@ -246,16 +215,19 @@ fn access(call: &Called<RegisterCall>) -> Access {
     Access { value: Some(u64::from(value)).filter(|value| *value > 0), is_read, began: call.began, ended: call.ended }
 }
 
-/// Checks all objects for linearizability, in parallel, and completes `verdict`. If `starts_empty`
-/// is set, no register can start at 0.
-fn check_linearizability(objects: &[Object], starts_empty: bool, options: &CheckOptions, verdict: Verdict) -> Verdict {
-    let saw_nil = |call: &Called<RegisterCall>| call.call == RegisterCall::Read(0);
-    let any_nil = objects.iter().any(|object| match &object.calls {
-        Calls::Register { calls, .. } => calls.iter().any(saw_nil),
+/// Checks all objects for linearizability, in parallel, and completes `verdict`.
+fn check_linearizability(
+    objects: &[Object],
+    describe: Describe<'_>,
+    options: &CheckOptions,
+    verdict: Verdict,
+) -> Verdict {
+    let has_varying_versions = objects.iter().any(|object| match &object.calls {
+        Calls::Register { versions, .. } => versions.iter().flatten().min() != versions.iter().flatten().max(),
         Calls::Text { .. } => false,
     });
     let check = |object: &Object, budget: &Budget| match &object.calls {
-        Calls::Register { .. } => check_register(&object.calls, any_nil || starts_empty, budget),
+        Calls::Register { .. } => check_register(&object.calls, has_varying_versions, budget),
         Calls::Text { calls, elements } => check_text(calls, elements, budget),
     };
 
@@ -278,7 +250,7 @@ fn check_linearizability(objects: &[Object], starts_empty: bool, options: &Check
         method_counts[*method as usize] += 1;
     }
     let results = results.into_iter().map(|(result, _)| result).collect();
-    let mut verdict = conclude(objects, results, verdict, "not-linearizable", PriorCounts::default());
+    let mut verdict = conclude(objects, describe, results, verdict, "not-linearizable", PriorCounts::default());
     for (name, count) in ["keys_by_version", "keys_by_time", "keys_by_search"].into_iter().zip(method_counts) {
         verdict.count(name, count);
     }
@@ -350,18 +322,20 @@ pub(crate) type ObjectReport = (ObjectResult, u64, Option<&'static str>);
 /// violation.
 pub(crate) fn check_objects<C: Sync>(
     objects: &[Object<C>],
+    describe: Describe<'_>,
     verdict: Verdict,
     options: &CheckOptions,
     kind: &str,
     before: PriorCounts,
     check: impl Fn(&Object<C>) -> ObjectReport + Sync,
 ) -> Verdict {
-    conclude(objects, parallel::map(objects, options.threads, check), verdict, kind, before)
+    conclude(objects, describe, parallel::map(objects, options.threads, check), verdict, kind, before)
 }
 
 /// Combines the results of all objects into a verdict. The smallest counterexample is explained.
 fn conclude<C>(
     objects: &[Object<C>],
+    describe: Describe<'_>,
     results: Vec<ObjectReport>,
     mut verdict: Verdict,
     kind: &str,
@@ -369,32 +343,29 @@ fn conclude<C>(
 ) -> Verdict {
     let PriorCounts { mut keys, mut operations, mut observations } = before;
     keys += objects.len() as u64;
-    let mut unknown = None;
-    let mut smallest: Option<(usize, &Object<C>, usize, Core)> = None;
-    let mut violated = 0;
-    let mut kinds: Vec<&'static str> = Vec::new();
-
-    for (object, report) in objects.iter().zip(results) {
-        operations += object.labels.len() as u64;
-        let (outcome, evidence, assumption) = report;
+    // The verdict of each object that does not hold, with the size of its counterexample.
+    let mut parts = Vec::new();
+    for (object, (outcome, evidence, assumption)) in objects.iter().zip(results) {
+        operations += object.operations.len() as u64;
         observations += evidence;
         if let Some(assumption) = assumption {
             verdict.assume(assumption);
         }
         match outcome {
             ObjectResult::Holds => {}
-            ObjectResult::Unknown(why) => {
-                unknown.get_or_insert_with(|| match &object.key {
-                    Some(key) => Inconclusive::new(why.reason, format!("Key {key}: {}", why.message)),
-                    None => why,
-                });
+            ObjectResult::Unknown(Inconclusive { reason, message }) => {
+                let key = object.key.as_ref().map_or_else(String::new, |key| format!("Key {key}: "));
+                parts.push((0, Verdict::new(&verdict.checker).unknown(reason, key + &message)));
             }
             ObjectResult::Violated { failed, core } => {
-                violated += 1;
-                kinds.extend(core.why.as_ref().map(|why| why.kind));
-                if smallest.as_ref().is_none_or(|(needed, ..)| core.needed.len() < *needed) {
-                    smallest = Some((core.needed.len(), object, failed, core));
+                let mut violated =
+                    Verdict { judgement: Judgement::Violated, violations: 1, ..Verdict::new(&verdict.checker) };
+                violated.found(core.why.as_ref().map_or(kind, |why| why.kind), 1);
+                violated.explanation = explain_core(object, describe, failed, &core);
+                for at in named(&core, failed) {
+                    violated.involve(object.operations[at].index);
                 }
+                parts.push((core.needed.len(), violated));
             }
         }
     }
@@ -402,29 +373,10 @@ fn conclude<C>(
     verdict.count("keys_judged", keys);
     verdict.count("operations_judged", operations);
     verdict.count("reads_judged", observations);
-
-    if let Some((_, object, failed, core)) = smallest {
-        verdict.judgement = Judgement::Violated;
-        verdict.violations = violated;
-        // List the kind of the explained violation first.
-        verdict.found(core.why.as_ref().map_or(kind, |why| why.kind), 0);
-        let others = violated - kinds.len() as u64;
-        for kind in kinds {
-            verdict.found(kind, 1);
-        }
-        if others > 0 {
-            verdict.found(kind, others);
-        }
-
-        verdict.explanation = explain_core(object.key.as_deref(), &object.labels, failed, &core);
-        for at in named(&core, failed) {
-            verdict.involve(object.labels[at].index);
-        }
-        return verdict;
-    }
-
-    if let Some(why) = unknown {
-        return verdict.inconclusive(why);
+    if !parts.is_empty() {
+        parts.sort_by_key(|(size, _)| *size);
+        let others = Verdict { judgement: Judgement::Holds, ..verdict };
+        return Verdict::combine(parts.into_iter().map(|(_, part)| part).chain([others]).collect(), Vacuous::Undecided);
     }
     if observations == 0 {
         let reason = format!(
@@ -447,21 +399,19 @@ const CONTRADICTORY_VERSIONS: &str = "The values are linearizable, but most of t
 
 /// Checks a register by versions, then by timing, then by search.
 ///
-/// A register starts as nil. Many systems start at 0 instead, so 0 is tried next if it is one of
-/// the register's values and no read of any key returned nil (`any_nil`).
-fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectReport, Method) {
-    let Calls::Register { calls, values, tied_calls, versions } = register else {
+/// A register starts as nil. Many systems start at 0 instead, so 0 is tried next if the history allows it.
+fn check_register(register: &Calls, has_varying_versions: bool, budget: &Budget) -> (ObjectReport, Method) {
+    let Calls::Register { calls, values, zero, tied_calls, versions } = register else {
         unreachable!("the object is a register")
     };
     let tied_calls = tied_calls.as_ref();
     let evidence = count_observations(&CasRegister, calls) + count_observing_cas(calls);
-    let zero =
-        if any_nil { None } else { values.iter().position(|value| *value == Datum::Int(0)).map(|zero| zero as u32) };
+    let zero = *zero;
     let assumed = |initial: u32| (initial > 0).then_some(INITIAL_ZERO_ASSUMPTION);
 
     let initial_values = std::iter::once(0).chain(zero);
     for initial in initial_values.clone() {
-        match versioned::decide(Register { calls, versions, initial }) {
+        match versioned::decide(Register { calls, versions, initial, has_varying_versions }) {
             Decided::Holds => return ((ObjectResult::Holds, evidence, assumed(initial)), Method::Versions),
             Decided::Violated { failed, core } => {
                 return ((ObjectResult::Violated { failed, core }, evidence, None), Method::Versions);
@@ -470,11 +420,12 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
             Decided::Contradictory => {
                 let plain = Calls::Register {
                     calls: calls.clone(),
-                    values: values.clone(),
+                    values: *values,
+                    zero,
                     tied_calls: tied_calls.cloned(),
                     versions: Vec::new(),
                 };
-                let ((result, evidence, assumed), method) = check_register(&plain, any_nil, budget);
+                let ((result, evidence, assumed), method) = check_register(&plain, false, budget);
                 let doubt = ObjectResult::Unknown(Inconclusive::new(Reason::Ambiguous, CONTRADICTORY_VERSIONS));
                 return (
                     (if matches!(result, ObjectResult::Holds) { doubt } else { result }, evidence, assumed),
@@ -488,7 +439,7 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
     // The initial value and the calls of a violation. It is kept only if timing rules out every
     // possible initial value.
     let mut broken = None;
-    for initial in initial_values {
+    for initial in initial_values.clone() {
         match by_time(initial) {
             TimingResult::Valid => return ((ObjectResult::Holds, evidence, assumed(initial)), Method::Time),
             TimingResult::Violated(found) => broken = Some((initial, found)),
@@ -499,7 +450,7 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
         }
     }
 
-    let all_states: Option<Vec<u32>> = (values.len() <= ANY_STATE_MAX).then(|| (0..values.len() as u32).collect());
+    let all_states: Option<Vec<u32>> = (*values <= ANY_STATE_MAX).then(|| (0..*values).collect());
     if let Some((initial, found)) = broken {
         return (
             (
@@ -509,6 +460,14 @@ fn check_register(register: &Calls, any_nil: bool, budget: &Budget) -> (ObjectRe
             ),
             Method::Time,
         );
+    }
+
+    // Separating tied calls can over-constrain the order, which cannot cause a wrong pass.
+    let separated = tied_calls.map(|tied_calls| tied_calls.separated_calls(calls));
+    for initial in initial_values {
+        if beam::finds_order(separated.as_ref().unwrap_or(calls), *values, initial, budget) {
+            return ((ObjectResult::Holds, evidence, assumed(initial)), Method::Search);
+        }
     }
 
     let result = match linearize_with_ties(&CasRegister, &[0], calls, tied_calls, Limits { budget }) {

@@ -11,16 +11,14 @@ use fixedbitset::FixedBitSet;
 use super::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use super::counterexample::{Core, Why};
 use super::frontier::{Called, Effect, Ended, Limits, SequentialModel, linearize};
-use super::objects::{Object, OperationLabel, brief, version};
+use super::objects::{Cited, Object, brief, version};
 use super::specs::conditional::{ConditionalCall, ConditionalRegister, NIL, State};
 use crate::checker::per_key::has_nothing_to_judge;
+use crate::history::History;
 use crate::history::event::{Function, Outcome};
-use crate::history::nil_reads::is_nil_read;
-use crate::history::recording::Recording;
-use crate::history::recording::conditions::{Condition, Refusal, is_conditional};
+use crate::history::operation::PairedOperation;
+use crate::history::recording::conditions::{Condition, Refusal, has_condition};
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::registers::from_recording::register_function;
 use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
@@ -53,11 +51,11 @@ pub(crate) struct Register {
 }
 
 /// Completes a `verdict` that disregards conditions and refusals.
-pub(crate) fn confirm(mut verdict: Verdict, recording: &Recording, order: Order, options: &CheckOptions) -> Verdict {
-    if verdict.judgement == Judgement::Violated || (recording.no_real_time && order == Order::RealTime) {
+pub(crate) fn confirm(mut verdict: Verdict, history: &History<'_>, order: Order, options: &CheckOptions) -> Verdict {
+    if verdict.judgement == Judgement::Violated || (!history.has_real_time() && order == Order::RealTime) {
         return verdict;
     }
-    let registers = registers(recording);
+    let registers = registers(history);
     if registers.is_empty() {
         return verdict;
     }
@@ -66,13 +64,14 @@ pub(crate) fn confirm(mut verdict: Verdict, recording: &Recording, order: Order,
     let budget = Budget { memory_bytes_max: options.budget.memory_bytes_max / parallelism, ..options.budget.clone() };
     let check = |Object { calls: register, .. }: &Object<Register>| {
         // A linearization respects the sessions too, and is much quicker to find.
-        let linearized = (!recording.no_real_time).then(|| register.check(&budget));
+        let linearized = history.has_real_time().then(|| register.check(&budget));
         let result = linearized.filter(|result| order == Order::RealTime || *result == ObjectResult::Holds);
         (result.unwrap_or_else(|| register.check_sessions(&budget)), register.observations(), None)
     };
     let kind = if order == Order::RealTime { "not-linearizable" } else { "not-sequential" };
     let begun = Verdict { assumptions: verdict.assumptions.clone(), ..Verdict::new(&verdict.checker) };
-    let found = check_objects(&registers, begun, options, kind, PriorCounts::default(), check);
+    let describe = |number| describe(&history.operation(number));
+    let found = check_objects(&registers, &describe, begun, options, kind, PriorCounts::default(), check);
 
     let decides = match found.judgement {
         Judgement::Holds => has_nothing_to_judge(&verdict),
@@ -188,14 +187,13 @@ impl Register {
 }
 
 /// Returns the registers that have a condition or a refusal.
-pub(crate) fn registers(recording: &Recording) -> Vec<Object<Register>> {
-    if !recording.records.iter().any(is_conditional) {
+pub(crate) fn registers(history: &History<'_>) -> Vec<Object<Register>> {
+    if !history.has_remarks() || !history.operations().any(|operation| has_condition(&operation)) {
         return Vec::new();
     }
-    let may_start_at_zero = !recording.reading.starts_empty && !recording.records.iter().any(is_nil_read);
 
-    let mut keys: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
-    for operation in recording.operations().unwrap_or_default().all {
+    let mut keys: BTreeMap<Option<&Datum>, Vec<PairedOperation<'_>>> = BTreeMap::new();
+    for operation in history.operations() {
         let matters = match operation.outcome {
             Outcome::Ok => true,
             Outcome::Fail => condition(&operation).is_some(),
@@ -206,25 +204,25 @@ pub(crate) fn registers(recording: &Recording) -> Vec<Object<Register>> {
         }
     }
     keys.retain(|_, operations| {
-        operations.iter().any(|it| it.outcome == Outcome::Fail || is_conditional(it.invocation))
+        operations.iter().any(|it| it.outcome == Outcome::Fail || has_condition(it))
             && operations.iter().all(|it| is_read(it) || stored(it).is_some())
     });
 
     let object = |(key, operations): (Option<&Datum>, Vec<_>)| Object {
         key: key.map(ToString::to_string),
-        calls: register(&operations, may_start_at_zero),
-        labels: operations.iter().map(label).collect(),
+        calls: register(&operations, history.may_start_at_zero()),
+        operations: operations.iter().map(Cited::of).collect(),
     };
     keys.into_iter().map(object).collect()
 }
 
-fn is_read(operation: &RecordedOperation<'_>) -> bool {
-    register_function(operation.f()) == Some(Function::Read)
+fn is_read(operation: &PairedOperation<'_>) -> bool {
+    Function::of_register(operation.f()) == Some(Function::Read)
 }
 
 /// Returns the value that a write, a delete or a compare-and-set leaves in its key.
-fn stored<'r>(operation: &RecordedOperation<'r>) -> Option<&'r Datum> {
-    match register_function(operation.f()) {
+fn stored<'r>(operation: &PairedOperation<'r>) -> Option<&'r Datum> {
+    match Function::of_register(operation.f()) {
         Some(Function::Write) => Some(operation.argument()),
         Some(Function::Delete) => Some(&Datum::Nil),
         _ => Condition::of(operation).and(operation.argument().items())?.last(),
@@ -232,7 +230,7 @@ fn stored<'r>(operation: &RecordedOperation<'r>) -> Option<&'r Datum> {
 }
 
 /// Returns the condition that a write requires, or that a failed write is known to have found false.
-fn condition<'r>(operation: &RecordedOperation<'r>) -> Option<Condition<&'r Datum>> {
+fn condition<'r>(operation: &PairedOperation<'r>) -> Option<Condition<&'r Datum>> {
     match (operation.outcome, Refusal::of(operation)) {
         (Outcome::Fail, None) => None,
         (_, Some(Refusal::Absent)) => Some(Condition::Present),
@@ -240,7 +238,7 @@ fn condition<'r>(operation: &RecordedOperation<'r>) -> Option<Condition<&'r Datu
     }
 }
 
-fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Register {
+fn register(operations: &[PairedOperation<'_>], may_start_at_zero: bool) -> Register {
     let has_versions = operations.iter().any(|it| matches!(condition(it), Some(Condition::Version(_))));
 
     // All values that nothing reads or expects share one number, which makes their writes equivalent.
@@ -267,15 +265,15 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
     let zero = if may_start_at_zero { numbers.get(&Datum::Int(0)).copied() } else { None };
 
     // If only one write can have stored a value, a read of it shows that write's version and effect.
-    let witness = |write: &RecordedOperation<'_>| {
+    let witness = |write: &PairedOperation<'_>| {
         let value = stored(write).filter(|value| !value.is_nil() && Some(number(value)) != zero)?;
         if writes.get(value) == Some(&1) { first_reads.get(value).copied() } else { None }
     };
-    let version_of = |write: &RecordedOperation<'_>| version(write).or_else(|| version(witness(write)?));
+    let version_of = |write: &PairedOperation<'_>| version(write).or_else(|| version(witness(write)?));
     let unversioned = operations.iter().filter(|it| it.outcome != Outcome::Fail && version_of(it).is_none());
     let unversioned: BTreeSet<&Datum> = unversioned.filter_map(stored).filter(|value| !value.is_nil()).collect();
 
-    let call = |operation: &RecordedOperation<'_>| {
+    let call = |operation: &PairedOperation<'_>| {
         let condition = condition(operation).map(|condition| match condition {
             Condition::Value(value) => Condition::Value(number(value)),
             Condition::Present => Condition::Present,
@@ -298,7 +296,7 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
     };
 
     let mut latest = BTreeMap::new();
-    let predecessor = |(at, operation): (usize, &RecordedOperation<'_>)| match operation.outcome {
+    let predecessor = |(at, operation): (usize, &PairedOperation<'_>)| match operation.outcome {
         Outcome::Info => latest.get(&operation.client()).copied(),
         Outcome::Ok | Outcome::Fail => latest.insert(operation.client(), at),
     };
@@ -312,7 +310,7 @@ fn register(operations: &[RecordedOperation<'_>], may_start_at_zero: bool) -> Re
     }
 }
 
-fn label(operation: &RecordedOperation<'_>) -> OperationLabel {
+fn describe(operation: &PairedOperation<'_>) -> String {
     let is_refused = operation.outcome == Outcome::Fail;
     let verb = match (stored(operation), is_refused) {
         (None, _) => format!("read {}", brief(operation.value())),
@@ -334,7 +332,5 @@ fn label(operation: &RecordedOperation<'_>) -> OperationLabel {
         (Some(Condition::Value(value)), _) => format!(" {link} the value was {not}{}", brief(value)),
         (Some(Condition::Version(version)), _) => format!(" {link} the version was {not}{version}"),
     };
-    let index = operation.index();
-    let process = operation.process().to_string();
-    OperationLabel { index, process, action: format!("{verb}{version}{clause}") }
+    format!("{} {verb}{version}{clause}", operation.process())
 }

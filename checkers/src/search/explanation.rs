@@ -6,11 +6,14 @@
 //! `is_cut_short` means that the counterexample was not fully minimized.
 
 use super::counterexample::Core;
-use super::objects::OperationLabel;
+use super::objects::Object;
 use crate::util::text::{capitalized, counted};
 
 /// The maximum number of operations that an explanation lists before the failed one.
 const NAMED_MAX: usize = 8;
+
+/// Describes the operation with a number, such as `process 3 read 5`.
+pub(crate) type Describe<'d> = &'d dyn Fn(u32) -> String;
 
 /// Returns the indices of the calls to list in an explanation. The failed call comes last.
 pub(crate) fn named(core: &Core, failed: usize) -> Vec<usize> {
@@ -25,13 +28,13 @@ pub(crate) fn named(core: &Core, failed: usize) -> Vec<usize> {
 }
 
 /// Returns the sentences that explain a counterexample.
-pub(crate) fn explain_core(key: Option<&str>, labels: &[OperationLabel], failed: usize, core: &Core) -> Vec<String> {
+pub(crate) fn explain_core<C>(object: &Object<C>, describe: Describe<'_>, failed: usize, core: &Core) -> Vec<String> {
     let named = named(core, failed);
     let mut sentences = Vec::new();
-    let key_prefix = key.map_or_else(String::new, |key| format!("Key {key}: "));
+    let key_prefix = object.key.as_ref().map_or_else(String::new, |key| format!("Key {key}: "));
     for (at, call) in named.iter().enumerate() {
-        let OperationLabel { index, process, action: did } = &labels[*call];
-        let text = format!("{process} {did} ({index}).");
+        let operation = object.operations[*call];
+        let text = format!("{} ({}).", describe(operation.number), operation.index);
         sentences.push(if at == 0 {
             format!("{key_prefix}{}", if key_prefix.is_empty() { capitalized(&text) } else { text })
         } else {

@@ -22,7 +22,7 @@
 //!
 //! The `shortcuts` module decides some histories in O(n log n) without a search: append-only
 //! values, registers with recorded versions, and registers whose timing identifies the write that
-//! each read observed.
+//! each read observed. For other registers, a beam search usually finds a linearization if one exists.
 //!
 //! ```
 //! use hearsay_checkers::Budget;

@@ -3,46 +3,57 @@
 //!
 //! A list is encoded as a string with one character per element, so one model checks both.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
+
+use hearsay_support::parallel;
 
 use super::frontier::Called;
 use super::specs::append::AppendCall;
 use super::specs::register::RegisterCall;
 use super::tied_times::TiedCalls;
-use crate::history::event::{EventType, Function, History, OpIndex, Operation, Outcome};
-use crate::history::recording::Recording;
+use crate::history::History;
+use crate::history::by_key::KeyHistory;
+use crate::history::event::{EventType, Function, OpIndex, Outcome};
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text;
+use crate::history::registers::{Clock, Registers};
 
 /// The calls on one key. By default they are calls on a built-in data type.
 #[derive(Clone, Debug)]
 pub(crate) struct Object<C = Calls> {
-    /// The formatted key, or `None` if the recording has no keys.
+    /// The formatted key, or `None` if the history has no keys.
     pub(crate) key: Option<String>,
     pub(crate) calls: C,
-    /// The label of each call.
-    pub(crate) labels: Vec<OperationLabel>,
+    /// The operation of each call.
+    pub(crate) operations: Vec<Cited>,
 }
 
-/// The description of a call in explanations.
-#[derive(Clone, Debug)]
-pub(crate) struct OperationLabel {
+/// An operation that an explanation can cite.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Cited {
+    /// The place of the operation in its history, from which it can be described.
+    pub(crate) number: u32,
     pub(crate) index: OpIndex,
-    pub(crate) process: String,
-    /// The action, such as `read 3` or `changed 1 to 2`.
-    pub(crate) action: String,
+}
+
+impl Cited {
+    pub(crate) fn of(operation: &PairedOperation<'_>) -> Cited {
+        Cited { number: operation.number, index: operation.index() }
+    }
 }
 
 /// The calls of an object, by its data type.
 #[derive(Clone, Debug)]
 pub(crate) enum Calls {
-    /// A register whose calls refer to values by their index in `values`. Index 0 is nil.
+    /// A register whose calls refer to values by number. The number of nil is 0.
     Register {
         calls: Vec<Called<RegisterCall>>,
-        values: Vec<Datum>,
-        /// The calls of a session that have tied times. Recordings use positions as times, so they
-        /// have no ties.
+        /// The number of distinct values, including nil.
+        values: u32,
+        /// The number of the integer 0, if the register may have started with that value.
+        zero: Option<u32>,
+        /// The calls of a session that have tied times. Positions have no ties.
         tied_calls: Option<TiedCalls>,
         /// The version that the system reported for each call, or empty if it reported none.
         versions: Vec<Option<u64>>,
@@ -112,32 +123,54 @@ pub(super) fn brief(value: &Datum) -> String {
     }
 }
 
-/// Splits a recording into objects. Returns an error if an operation does not fit the data types.
-pub(crate) fn objects(recording: &Recording) -> Result<Vec<Object>, String> {
-    let operations = recording.operations().map_err(|error| error.to_string())?;
-    let mut by_key: BTreeMap<Option<&Datum>, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
-    for operation in &operations.all {
-        by_key.entry(operation.key()).or_default().push(operation);
+/// Splits a history into objects. Returns an error if an operation does not fit the data types.
+pub(crate) fn objects(history: &History<'_>, threads: u64) -> Result<Vec<Object>, String> {
+    if let Some(error) = &history.source.pairing_error {
+        return Err(error.to_string());
     }
-    let versioned = has_versions(&operations.all);
-    by_key.into_iter().map(|(key, operations)| object(key, &operations, versioned)).collect()
+    let versioned = has_usable_versions(history);
+    let built = parallel::map(&history.by_key(), threads, |(key, numbers)| {
+        let operations: Vec<_> = numbers.iter().map(|number| history.operation(*number)).collect();
+        object(history, *key, &operations, versioned)
+    });
+    built.into_iter().collect()
 }
 
 /// Returns true if the history has usable versions. Several versions that are all equal are not
 /// usable.
-fn has_versions(operations: &[RecordedOperation<'_>]) -> bool {
-    let mut versions = operations.iter().filter_map(version);
-    let Some(first) = versions.next() else { return false };
+fn has_usable_versions(history: &History<'_>) -> bool {
+    let mut versions = history.operations().filter_map(|operation| version(&operation));
+    let Some(first) = history.has_versions().then(|| versions.next()).flatten() else { return false };
     versions.next().is_none_or(|second| second != first || versions.any(|version| version != first))
 }
 
 /// Returns the version in the completion of a successful operation. Any other has at most a default.
-pub(super) fn version(operation: &RecordedOperation<'_>) -> Option<u64> {
-    operation.completion.filter(|record| record.kind == EventType::Ok)?.version
+pub(super) fn version(operation: &PairedOperation<'_>) -> Option<u64> {
+    operation.completion().filter(|event| event.kind() == EventType::Ok)?.version()
+}
+
+/// Returns a function that describes the operation of a call in [`objects`], such as `process 3 read 5`.
+pub(crate) fn describer<'h>(history: &'h History<'_>) -> impl Fn(u32) -> String + 'h {
+    let is_versioned = LazyCell::new(|| has_usable_versions(history));
+    move |number| {
+        let operation = history.operation(number);
+        let (action, preposition) = match (Function::of_register(operation.f()), operation.argument()) {
+            (Some(Function::Read), _) => (format!("read {}", brief(operation.value())), "at"),
+            (Some(Function::Write), value) => (format!("wrote {}", brief(value)), "as"),
+            (Some(_), _) => ("deleted the key".to_owned(), "as"),
+            (None, value) => match value.items() {
+                Some([from, to]) if operation.f() != "append" => (format!("changed {from} to {to}"), "as"),
+                _ => (format!("appended {}", brief(value)), "as"),
+            },
+        };
+        let version = version(&operation).filter(|_| *is_versioned);
+        let version = version.map_or_else(String::new, |version| format!(" {preposition} version {version}"));
+        format!("{} {action}{version}", operation.process())
+    }
 }
 
 /// Returns true if the operations append to a list rather than a string.
-fn is_list(operations: &[&RecordedOperation<'_>]) -> bool {
+fn is_list(operations: &[PairedOperation<'_>]) -> bool {
     let is_element = |value: &Datum| !matches!(value, Datum::Str(_) | Datum::Nil);
     operations.iter().any(|operation| match operation.f() {
         "append" => is_element(operation.argument()),
@@ -183,170 +216,135 @@ impl ListEncoder {
     }
 }
 
-fn is_read(operation: &Operation) -> bool {
-    operation.f == Function::Read && operation.outcome == Outcome::Ok
-}
+/// Builds the object for a key of plain registers.
+pub(crate) fn object_of_key(registers: &Registers, key: &KeyHistory<'_>) -> Object {
+    let mut read: Vec<Option<u64>> = key.reads.iter().map(|read| key.operation(*read).value()).collect();
+    read.sort_unstable();
+    let written = key.writes.iter().map(|write| key.operation(*write).value());
+    let mut values: Vec<Option<u64>> = written.chain(read.iter().copied()).chain([None]).collect();
+    values.sort_unstable();
+    values.dedup();
 
-/// Splits the register operations of a history into one object per key.
-pub(crate) fn objects_of_history(history: &History) -> Vec<Object> {
-    let mut by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
-    for operation in history.operations.iter().filter(|operation| operation.f.is_of_register()) {
-        by_key.entry(&operation.key).or_default().push(operation);
+    let mut calls = Vec::new();
+    let mut operations = Vec::new();
+    let mut sessions = Vec::new();
+    for number in key.positions() {
+        let op = key.operation(number);
+        // An indeterminate write that no read observed can be omitted.
+        if op.outcome == Outcome::Info && read.binary_search(&op.value()).is_err() {
+            continue;
+        }
+        let value = values.binary_search(&op.value()).expect("every value was collected") as u32;
+        let call = if op.is_read() { RegisterCall::Read(value) } else { RegisterCall::Write(value) };
+        calls.push(Called { call, began: op.invoked, ended: op.ended(), optional: false });
+        operations.push(Cited { number, index: op.index });
+        sessions.push((op.session.into(), op.invoked, op.ended()));
     }
 
-    let object = |(key, operations): (&str, Vec<&Operation>)| {
-        let mut values: Vec<Option<u64>> = operations.iter().map(|operation| operation.value).collect();
-        values.push(None);
-        values.sort_unstable();
-        values.dedup();
-        let number = |value: Option<u64>| values.binary_search(&value).expect("every value was collected") as u32;
+    let tied_calls = TiedCalls::new(&sessions);
+    let calls = Calls::Register { calls, values: values.len() as u32, zero: None, tied_calls, versions: Vec::new() };
+    Object { key: registers.has_keys.then(|| key.key.to_owned()), calls, operations }
+}
 
-        let mut calls = Vec::new();
-        let mut labels = Vec::new();
-        let mut sessions = Vec::new();
-        let mut read: Vec<Option<u64>> = operations.iter().filter(|op| is_read(op)).map(|op| op.value).collect();
-        read.sort_unstable();
-        for operation in operations {
-            // An indeterminate write that no read observed can be omitted.
-            if operation.outcome == Outcome::Info && read.binary_search(&operation.value).is_err() {
-                continue;
-            }
-            let call = match (operation.f, operation.outcome) {
-                (_, Outcome::Fail) | (Function::Read, Outcome::Info) => continue,
-                (Function::Read, _) => RegisterCall::Read(number(operation.value)),
-                (Function::Write | Function::Delete, _) => RegisterCall::Write(number(operation.value)),
-                (Function::Add | Function::Remove | Function::Scan, _) => continue,
-            };
-
-            let description = match operation.f {
-                Function::Read => format!("read {}", text::format_value(operation.value)),
-                Function::Write => format!("wrote {}", text::format_value(operation.value)),
-                Function::Delete => "deleted the key".to_owned(),
-                other => unreachable!("{} is not a register operation", other.as_str()),
-            };
-            labels.push(OperationLabel {
-                index: operation.index,
-                process: operation.process.to_string(),
-                action: description,
-            });
-            calls.push(Called { call, began: operation.invoked, ended: operation.completed, optional: false });
-            sessions.push((operation.process.0, operation.invoked, operation.completed));
-        }
-
-        let values =
-            values.into_iter().map(|value| value.map_or(Datum::Nil, |value| Datum::Exact(value.to_string().into())));
-        let tied_calls = TiedCalls::new(&sessions);
-        let calls = Calls::Register { calls, values: values.collect(), tied_calls, versions: Vec::new() };
-        Object { key: Some(key.to_owned()), calls, labels }
-    };
-
-    by_key.into_iter().map(object).collect()
+/// Describes the operation of a call in [`object_of_key`].
+pub(crate) fn describe_register_op(registers: &Registers, number: u32) -> String {
+    let op = &registers.ops[number as usize];
+    let process = registers.process(op);
+    match op.f {
+        Function::Read => format!("{process} read {}", registers.text_of(op.value())),
+        Function::Delete => format!("{process} deleted the key"),
+        _ => format!("{process} wrote {}", registers.text_of(op.value())),
+    }
 }
 
 /// Builds the object for the operations on one key.
-fn object(key: Option<&Datum>, operations: &[&RecordedOperation<'_>], versioned: bool) -> Result<Object, String> {
-    let is_text = operations.iter().any(|operation| operation.f() == "append");
-    let mut list = (is_text && is_list(operations)).then(ListEncoder::default);
-    let expected = if list.is_some() { "a list" } else { "a string" };
+fn object(
+    history: &History<'_>,
+    key: Option<&Datum>,
+    operations: &[PairedOperation<'_>],
+    versioned: bool,
+) -> Result<Object, String> {
+    let is_call = |operation: &&PairedOperation<'_>| match operation.outcome {
+        Outcome::Ok => true,
+        Outcome::Info => Function::of_register(operation.f()) != Some(Function::Read),
+        Outcome::Fail => false,
+    };
+    let kept: Vec<_> = operations.iter().filter(is_call).copied().collect();
+    let calls = if operations.iter().any(|operation| operation.f() == "append") {
+        text_calls(&kept, is_list(operations))?
+    } else {
+        register_calls(history, &kept, versioned)?
+    };
+    Ok(Object { key: key.map(ToString::to_string), calls, operations: kept.iter().map(Cited::of).collect() })
+}
 
-    let mut labels = Vec::new();
-    let mut versions = Vec::new();
-    let mut add_label = |operation: &RecordedOperation<'_>, mut description: String| {
-        if versioned {
-            let version = version(operation);
-            // `read 3 at version 7`, `wrote 3 as version 7`.
-            let preposition = if matches!(operation.f(), "read" | "r" | "get") { "at" } else { "as" };
-            description += &version.map_or_else(String::new, |version| format!(" {preposition} version {version}"));
-            versions.push(version);
-        }
-        labels.push(OperationLabel {
-            index: operation.index(),
-            process: operation.process().to_string(),
-            action: description,
-        });
+fn called<C>(call: C, operation: &PairedOperation<'_>) -> Called<C> {
+    Called { call, began: operation.began.into(), ended: operation.ended.map(u64::from), optional: false }
+}
+
+fn register_calls(history: &History<'_>, operations: &[PairedOperation<'_>], versioned: bool) -> Result<Calls, String> {
+    let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::from_iter([(&Datum::Nil, 0)]);
+    let mut number = |value| {
+        let next_number = numbers.len() as u32;
+        *numbers.entry(value).or_insert(next_number)
     };
 
-    let mut register = Vec::new();
-    let mut text = Vec::new();
-    let mut values = vec![Datum::Nil];
-    let mut numbers: BTreeMap<Datum, u32> = BTreeMap::from_iter([(Datum::Nil, 0)]);
-    for operation in operations.iter().filter(|operation| operation.outcome != Outcome::Fail) {
-        let began = u64::from(operation.began);
-        let ended = operation.ended.map(u64::from);
-        let problem = |expected: &str| Err(describe_invalid_value(operation, expected));
-        let mut number = |value: &Datum| {
-            let next_number = numbers.len() as u32;
-            let number = *numbers.entry(value.clone()).or_insert(next_number);
-            if number == next_number {
-                values.push(value.clone());
-            }
-            number
+    let mut calls = Vec::with_capacity(operations.len());
+    for operation in operations {
+        let call = match (Function::of_register(operation.f()), operation.f()) {
+            (Some(Function::Read), _) => RegisterCall::Read(number(operation.value())),
+            (Some(Function::Write), _) => RegisterCall::Write(number(operation.argument())),
+            (Some(_), _) => RegisterCall::Write(0),
+            (None, "cas" | "compare-and-set") => match operation.argument().items() {
+                Some([from, to]) => RegisterCall::CompareAndSet(number(from), number(to)),
+                _ => return Err(describe_invalid_value(operation, "a pair of the expected value and the new value")),
+            },
+            (None, _) => return Err(describe_unknown_function(operation)),
         };
-
-        match operation.f() {
-            "read" | "r" | "get" => {
-                let Some(value) = operation.result() else { continue };
-                add_label(operation, format!("read {}", brief(value)));
-                if !is_text {
-                    register.push(Called { call: RegisterCall::Read(number(value)), began, ended, optional: false });
-                } else if let Some(value) = encode(value, list.as_mut()) {
-                    text.push(Called { call: AppendCall::Get(value), began, ended, optional: false });
-                } else {
-                    return problem(expected);
-                }
-            }
-            "write" | "w" | "put" => {
-                let value = operation.argument();
-                add_label(operation, format!("wrote {}", brief(value)));
-                if !is_text {
-                    register.push(Called { call: RegisterCall::Write(number(value)), began, ended, optional: false });
-                } else if let Some(value) = encode(value, list.as_mut()) {
-                    text.push(Called { call: AppendCall::Put(value), began, ended, optional: false });
-                } else {
-                    return problem(expected);
-                }
-            }
-            "append" => {
-                let value = match &mut list {
-                    Some(list) => list.text([operation.argument()]),
-                    None => encode(operation.argument(), None),
-                };
-                let Some(value) = value else { return problem(expected) };
-                add_label(operation, format!("appended {}", brief(operation.argument())));
-                text.push(Called { call: AppendCall::Append(value), began, ended, optional: false });
-            }
-            "cas" | "compare-and-set" if !is_text => {
-                let Some([from, to]) = operation.argument().items() else {
-                    return problem("a pair of the expected value and the new value");
-                };
-                add_label(operation, format!("changed {from} to {to}"));
-                let call = RegisterCall::CompareAndSet(number(from), number(to));
-                register.push(Called { call, began, ended, optional: false });
-            }
-            "delete" | "d" if !is_text => {
-                add_label(operation, "deleted the key".to_owned());
-                register.push(Called { call: RegisterCall::Write(0), began, ended, optional: false });
-            }
-            other => {
-                let line = operation.invocation.line;
-                return Err(format!(
-                    "line {line}: unknown function `{other}`; expected read, write, cas, append or delete"
-                ));
-            }
-        }
+        calls.push(called(call, operation));
     }
 
-    let calls = if is_text {
-        let elements = list.map_or(Elements::Letters, |list| Elements::Of(list.elements));
-        Calls::Text { calls: text, elements }
-    } else {
-        Calls::Register { calls: register, values, tied_calls: None, versions }
-    };
-    Ok(Object { key: key.map(ToString::to_string), calls, labels })
+    let mut tied_calls = None;
+    if history.source.clock == Clock::Nanoseconds {
+        let mut sessions = Vec::new();
+        for (call, operation) in calls.iter_mut().zip(operations) {
+            call.began = operation.invoked_at().unwrap_or_default();
+            call.ended = operation.ended_at();
+            sessions.push((operation.client().0, call.began, call.ended));
+        }
+        tied_calls = TiedCalls::new(&sessions);
+    }
+
+    let zero = numbers.get(&Datum::Int(0)).copied().filter(|_| history.may_start_at_zero());
+    let versions = if versioned { operations.iter().map(version).collect() } else { Vec::new() };
+    Ok(Calls::Register { calls, values: numbers.len() as u32, zero, tied_calls, versions })
+}
+
+fn text_calls(operations: &[PairedOperation<'_>], is_list: bool) -> Result<Calls, String> {
+    let mut list = is_list.then(ListEncoder::default);
+    let mut calls = Vec::with_capacity(operations.len());
+    for operation in operations {
+        let call = match (Function::of_register(operation.f()), operation.f(), &mut list) {
+            (Some(Function::Read), _, list) => encode(operation.value(), list.as_mut()).map(AppendCall::Get),
+            (Some(Function::Write), _, list) => encode(operation.argument(), list.as_mut()).map(AppendCall::Put),
+            (None, "append", Some(list)) => list.text([operation.argument()]).map(AppendCall::Append),
+            (None, "append", None) => encode(operation.argument(), None).map(AppendCall::Append),
+            _ => return Err(describe_unknown_function(operation)),
+        };
+        let call =
+            call.ok_or_else(|| describe_invalid_value(operation, if is_list { "a list" } else { "a string" }))?;
+        calls.push(called(call, operation));
+    }
+    Ok(Calls::Text { calls, elements: list.map_or(Elements::Letters, |list| Elements::Of(list.elements)) })
+}
+
+fn describe_unknown_function(operation: &PairedOperation<'_>) -> String {
+    let line = operation.invocation().line();
+    format!("line {line}: unknown function `{}`; expected read, write, cas, append or delete", operation.f())
 }
 
 /// Describes an operation whose value does not have the `expected` form.
-fn describe_invalid_value(operation: &RecordedOperation<'_>, expected: &str) -> String {
-    let line = operation.invocation.line;
+fn describe_invalid_value(operation: &PairedOperation<'_>, expected: &str) -> String {
+    let line = operation.invocation().line();
     format!("line {line}: `{}` has the value {}, but the model expects {expected}", operation.f(), operation.value())
 }

@@ -12,13 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::check::{ObjectResult, PriorCounts, check_objects, count_observations};
 use super::counterexample::{Core, Why};
 use super::frontier::{Called, Ended, Limits, SequentialModel, linearize};
-use super::objects::{Calls, Object, objects};
+use super::objects::{Calls, Object, describer, objects};
 use super::specs::append::AppendModel;
 use super::specs::register::{CasRegister, RegisterCall};
+use crate::history::History;
+use crate::history::empty_reads::INITIAL_ZERO_ASSUMPTION;
 use crate::history::event::ProcessId;
-use crate::history::recording::Recording;
-use crate::history::recording::datum::Datum;
-use crate::history::registers::from_recording::INITIAL_ZERO_ASSUMPTION;
 use crate::verdict::Verdict;
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
 use crate::verdict::options::CheckOptions;
@@ -34,29 +33,15 @@ const STATE_COST: u64 = 128;
 /// The cost that each chain adds to a state.
 const CHAIN_COST: u64 = 12;
 
-/// Checks each key of a recording. Returns `None` if it has operations of another data type.
-pub(crate) fn check_recording(checker: &str, recording: &Recording, options: &CheckOptions) -> Option<Verdict> {
-    let objects = objects(recording).ok()?;
-    let operations = recording.operations().ok()?.all;
-    let clients: BTreeMap<_, _> = operations
-        .iter()
-        .map(|operation| ((operation.index(), operation.process().to_string()), operation.client()))
-        .collect();
-
-    let starts_empty = recording.reading.starts_empty
-        || objects.iter().any(|object| match &object.calls {
-            Calls::Register { calls, .. } => calls.iter().any(|call| call.call == RegisterCall::Read(0)),
-            Calls::Text { .. } => false,
-        });
-
+/// Checks each key of a history. Returns `None` if it has operations of another data type.
+pub(crate) fn check_history(checker: &str, history: &History<'_>, options: &CheckOptions) -> Option<Verdict> {
+    let objects = objects(history, options.threads).ok()?;
     let check = |object: &Object| {
-        let sessions: Vec<_> =
-            object.labels.iter().map(|label| clients[&(label.index, label.process.clone())]).collect();
+        let sessions: Vec<_> = object.operations.iter().map(|cited| history.operation(cited.number).client()).collect();
         match &object.calls {
-            Calls::Register { calls, values, .. } => {
-                let zero = if starts_empty { None } else { values.iter().position(|value| *value == Datum::Int(0)) };
-                let (result, initial) = check_register(calls, &sessions, values.len(), zero, &options.budget);
-
+            Calls::Register { calls, values, zero, .. } => {
+                let zero = zero.map(|zero| zero as usize);
+                let (result, initial) = check_register(calls, &sessions, *values as usize, zero, &options.budget);
                 let is_changed = calls.iter().any(|call| stored(call.call).is_some());
                 let observations =
                     calls.iter().filter(|call| is_changed && call.ended.is_some() && expected(call.call).is_some());
@@ -73,7 +58,15 @@ pub(crate) fn check_recording(checker: &str, recording: &Recording, options: &Ch
             }
         }
     };
-    Some(check_objects(&objects, Verdict::new(checker), options, KIND, PriorCounts::default(), check))
+    Some(check_objects(
+        &objects,
+        &describer(history),
+        Verdict::new(checker),
+        options,
+        KIND,
+        PriorCounts::default(),
+        check,
+    ))
 }
 
 /// Whether the calls have a linearization, and their times imply the order of each session.

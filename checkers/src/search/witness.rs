@@ -25,7 +25,7 @@ impl Order {
     /// Converts the order to its public form, whose `left_out` field lists the omitted calls.
     pub(crate) fn of<C>(mut self, object: &Object<C>) -> Linearization {
         self.omitted.sort_unstable();
-        let index = |calls: Vec<u32>| calls.into_iter().map(|at| object.labels[at as usize].index).collect();
+        let index = |calls: Vec<u32>| calls.into_iter().map(|at| object.operations[at as usize].index).collect();
         Linearization { key: object.key.clone(), order: index(self.order), left_out: index(self.omitted) }
     }
 

@@ -7,10 +7,10 @@
 
 use super::registry::{self, checkers};
 use super::uncertain_order;
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::history::History;
 use crate::transactions::level::Level;
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -100,15 +100,15 @@ const fn checker<const AT: usize>() -> Checker {
         // The two neighbors handle uncertain clocks and missing sessions themselves.
         order: TimeOrder::Any,
         properties: Properties::DEFAULT,
-        check: |case, options| check(&BOUNDED_LEVELS[AT], case, options),
+        check: |history, context| check(&BOUNDED_LEVELS[AT], history, context),
     }
 }
 
 /// Derives the verdict for a level from the verdicts of its stronger and weaker neighbors.
-fn check(level: &BoundedLevel, case: &Case, options: &CheckOptions) -> Verdict {
+fn check(level: &BoundedLevel, history: &History<'_>, context: &Context<'_>) -> Verdict {
     let check_level = |neighbor: Level| {
         let checker = registry::find(neighbor.name()).expect("every level has a checker");
-        Verdict { checker: level.name.to_owned(), ..uncertain_order::check_model(checker, case, options) }
+        Verdict { checker: level.name.to_owned(), ..uncertain_order::check_model(checker, history, context) }
     };
     let name = level.name;
     let weaker_name = level.weaker.name();

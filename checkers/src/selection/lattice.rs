@@ -11,6 +11,7 @@
 use super::preparation::PreparedCase;
 use super::registry::find;
 use crate::checker::case::Case;
+use crate::history::History;
 use crate::transactions::checker::has_transactions;
 use crate::transactions::level::Level;
 use crate::util::text::listed;
@@ -77,9 +78,9 @@ fn register_models() -> Vec<(&'static str, Vec<&'static str>)> {
     MODELS.iter().map(|(model, weaker)| (*model, weaker.to_vec())).collect()
 }
 
-/// Returns the models for a case, strongest first, each with the models that it directly implies.
-fn models_of(case: &Case) -> Vec<(&'static str, Vec<&'static str>)> {
-    if !has_transactions(case) {
+/// Returns the models for a history, strongest first, each with the models that it directly implies.
+fn models_of(history: &History<'_>) -> Vec<(&'static str, Vec<&'static str>)> {
+    if !has_transactions(history) {
         return register_models();
     }
     let weaker = |level: Level| level.implies().iter().map(|weaker| weaker.name()).collect();
@@ -125,7 +126,7 @@ pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice 
         options.real_time_writes |= model == "linearizable";
         Standing::checked(model, prepared.check(find(model).expect("every model has a checker"), &options))
     };
-    let (models, implied): (Vec<_>, Vec<_>) = models_of(case).into_iter().unzip();
+    let (models, implied): (Vec<_>, Vec<_>) = models_of(prepared.history()).into_iter().unzip();
     let strongest_result = check_model(models[0]);
     let common = options();
     let all_follow = strongest_result.judgement == Judgement::Holds

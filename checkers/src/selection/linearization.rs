@@ -18,15 +18,16 @@ use std::collections::BTreeSet;
 
 use hearsay_support::parallel;
 
-use super::preparation::{PreparedCase, as_registers};
+use super::preparation::PreparedCase;
 use super::registry::find;
 use crate::checker::case::Case;
-use crate::history::recording::datum::Datum;
+use crate::checker::context::Context;
+use crate::history::History;
 use crate::registers::atomicity::linearizable;
 use crate::registers::versions::witness;
 use crate::search::conditional::{self, Register};
 use crate::search::frontier::{Called, Ended, Limits, SearchHints, SequentialModel, explore};
-use crate::search::objects::{Calls, Object, objects, objects_of_history};
+use crate::search::objects::{Calls, objects};
 use crate::search::specs::append::{AppendCall, AppendModel};
 use crate::search::specs::register::{CasRegister, RegisterCall};
 use crate::search::witness::{Order, longest};
@@ -44,13 +45,15 @@ pub use crate::verdict::witness::{Linearization, Orders};
 /// `serializable`, `strong-session-serializable` and `strict-serializable` return one order of all
 /// transactions. Other checkers, and searches that exhaust their budget, return none.
 pub fn linearizations(case: &Case, checker: &str, options: &CheckOptions) -> Vec<Linearization> {
+    let prepared = PreparedCase::of(case);
     let mut found = if checker == linearizable::CHECKER.name {
-        registers(case, options)
+        registers(&prepared.as_seen_by(&linearizable::CHECKER, options), options)
     } else if let Some(level) = Level::find(checker) {
-        transactions(case, level, options).into_iter().collect()
+        transactions(&prepared, level, options).into_iter().collect()
     } else if let Some(checker) = find(checker).filter(|checker| checker.register_properties().is_none()) {
         let orders = Orders::default();
-        (checker.check)(case, &CheckOptions { orders: Some(orders.clone()), ..options.clone() });
+        let options = CheckOptions { orders: Some(orders.clone()), ..options.clone() };
+        (checker.check)(prepared.history_for(checker), &Context::new(case, &options));
         orders.take()
     } else {
         Vec::new()
@@ -60,14 +63,14 @@ pub fn linearizations(case: &Case, checker: &str, options: &CheckOptions) -> Vec
 }
 
 /// Returns a serial order of the transactions, or the transactions that prevent one.
-fn transactions(case: &Case, level: Level, options: &CheckOptions) -> Option<Linearization> {
+fn transactions(prepared: &PreparedCase<'_>, level: Level, options: &CheckOptions) -> Option<Linearization> {
     if !serial_order::is_serial(level) {
         return None;
     }
-    let prepared = PreparedCase::of(case);
-    let verdict = prepared.check(find(level.name())?, options);
+    let checker = find(level.name())?;
+    let verdict = prepared.check(checker, options);
     let (order, left_out) = match verdict.judgement {
-        Judgement::Holds => (serial_order::order(prepared.case(), level, options)?, Vec::new()),
+        Judgement::Holds => (serial_order::order(&prepared.as_seen_by(checker, options), level, options)?, Vec::new()),
         Judgement::Violated if !verdict.operations.is_empty() => (Vec::new(), verdict.operations),
         _ => return None,
     };
@@ -75,28 +78,12 @@ fn transactions(case: &Case, level: Level, options: &CheckOptions) -> Option<Lin
 }
 
 /// Returns the order for each register or append-only string.
-fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
-    let mut conditional = Vec::new();
-    let mut objects = match &case.recording {
-        Some(recording) if case.history.operations.is_empty() && case.registers.is_none() => {
-            let recording = as_registers(recording, options);
-            conditional = conditional::registers(&recording);
-            match objects(&recording) {
-                Ok(objects) if !recording.no_real_time => objects,
-                _ => return Vec::new(),
-            }
-        }
-        _ => match case.named_history() {
-            Ok(history) => objects_of_history(&history),
-            Err(_) => return Vec::new(),
-        },
+fn registers(history: &History<'_>, options: &CheckOptions) -> Vec<Linearization> {
+    let mut objects = match objects(history, options.threads) {
+        Ok(objects) if history.has_real_time() => objects,
+        _ => return Vec::new(),
     };
-
-    let saw_nil = |object: &Object| match &object.calls {
-        Calls::Register { calls, .. } => calls.iter().any(|call| call.call == RegisterCall::Read(0)),
-        Calls::Text { .. } => false,
-    };
-    let any_nil = objects.iter().any(saw_nil);
+    let conditional = conditional::registers(history);
 
     let budget = &options.budget;
     let conditional_keys: BTreeSet<_> = conditional.iter().map(|object| &object.key).collect();
@@ -110,11 +97,9 @@ fn registers(case: &Case, options: &CheckOptions) -> Vec<Linearization> {
     let found = parallel::map(&objects, options.threads, |object| {
         let order = match &object.calls {
             Calls::Text { calls, .. } => append_order(calls, budget)?,
-            Calls::Register { calls, values, tied_calls, .. } => {
+            Calls::Register { calls, zero, tied_calls, .. } => {
                 let separated = tied_calls.as_ref().map(|tied_calls| tied_calls.separated_calls(calls));
-                // If no read returned nil, the register may have started at 0.
-                let zero = if any_nil { None } else { values.iter().position(|value| *value == Datum::Int(0)) };
-                register_order(separated.as_ref().unwrap_or(calls), zero.map(|zero| zero as u32), budget)?
+                register_order(separated.as_ref().unwrap_or(calls), *zero, budget)?
             }
         };
         Some(order.of(object))

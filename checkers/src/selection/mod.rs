@@ -2,14 +2,14 @@
 //! every check.
 //!
 //! A check passes through `preparation`, `nil_reads` and `uncertain_order` before it reaches the
-//! model. `relabel` and `unrecognized` then adjust the verdict, and `readings` compares it with the
+//! model. `unrecognized` then adjusts the verdict, and `readings` compares it with the
 //! verdicts on the other readings of the file.
 
 pub(crate) mod aliases;
 pub(crate) mod applicable;
 pub(crate) mod check;
 mod fit;
-pub(crate) mod initial_zero;
+mod initial_zero;
 pub(crate) mod lattice;
 pub mod linearization;
 pub(crate) mod nil_reads;
@@ -18,8 +18,6 @@ pub(crate) mod promised;
 pub(crate) mod readings;
 pub(crate) mod register_models;
 pub(crate) mod registry;
-pub(crate) mod relabel;
-mod reused_processes;
 pub(crate) mod sessions;
 pub(crate) mod uncertain_order;
 pub(crate) mod unrecognized;

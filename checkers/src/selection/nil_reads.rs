@@ -1,9 +1,5 @@
-//! Applies the chosen meaning of a successful register read that returned nil.
-//!
-//! Knossos treats such a read as having an unknown result, which matches any register value. In
-//! Porcupine's logs, Jepsen's stored histories and systems with an "absent" value, it means that
-//! the key was absent. The default follows the tool whose format the history has
-//! ([`default_for_recording`]).
+//! Applies the chosen meaning of a successful read that returned nil
+//! ([`crate::history::empty_reads`]).
 //!
 //! A read with an unknown result constrains nothing, just like a failed read, so it is converted to
 //! one. Removing constraints never causes a violation. The other interpretation therefore needs
@@ -12,33 +8,42 @@
 
 use super::uncertain_order;
 use crate::checker::Checker;
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::per_key::has_nothing_to_judge;
-use crate::history::nil_reads::{as_unknown, default_for_recording, is_nil_read};
+use crate::history::History;
+use crate::history::operation::PairedOperation;
+use crate::history::recording::datum::Datum;
 use crate::history::recording::interpretation::NilReads;
-use crate::verdict::options::CheckOptions;
 use crate::verdict::{Judgement, Verdict};
 
-/// Checks a register recording, and interprets nil reads according to the options or the format.
-pub(crate) fn check_model(checker: &Checker, case: &Case, options: &CheckOptions) -> Verdict {
-    let check = |case: &Case| uncertain_order::check_model(checker, case, options);
-    let Some(recording) = case.recording.as_ref().filter(|recording| recording.records.iter().any(is_nil_read)) else {
-        return check(case);
-    };
-    let looser = || check(&Case { recording: Some(as_unknown(recording)), ..Case::default() });
-    let meaning = options.nil_reads.unwrap_or_else(|| default_for_recording(recording));
-    let mut verdict = if meaning == NilReads::Unknown { looser() } else { check(case) };
+/// Checks a history, and interprets nil reads according to the options or the format.
+pub(crate) fn check_model(checker: &Checker, history: &History<'_>, context: &Context<'_>) -> Verdict {
+    let check = |history: &History<'_>| uncertain_order::check_model(checker, history, context);
+    // In the log of a run, nil has only one meaning.
+    if (history.is_run_log() && context.options.nil_reads.is_none()) || !history.has_nil_reads() {
+        return check(history);
+    }
+    let looser = || check(&history.with_unknown_nil_reads());
+    let meaning = history.nil_reads(context.options.nil_reads);
+    let mut verdict = if meaning == NilReads::Unknown { looser() } else { check(history) };
     let is_violated = verdict.judgement == Judgement::Violated;
     // An exhausted budget does not show that the choice matters.
     let is_satisfied = |verdict: &Verdict| verdict.judgement == Judgement::Holds || has_nothing_to_judge(verdict);
     let decides = match meaning {
-        NilReads::Absent => is_violated && is_satisfied(&looser()),
-        NilReads::Unknown => !is_violated && check(case).judgement == Judgement::Violated,
+        NilReads::Absent => is_violated && may_rest_on_nil(&verdict, history) && is_satisfied(&looser()),
+        NilReads::Unknown => !is_violated && check(history).judgement == Judgement::Violated,
     };
     if decides {
         verdict.assumptions.push(assumption(meaning).to_owned());
     }
     verdict
+}
+
+/// Whether a counterexample has a read of nil, or a read of 0 that could be the initial value.
+fn may_rest_on_nil(violated: &Verdict, history: &History<'_>) -> bool {
+    let is_empty = |operation: &PairedOperation<'_>| matches!(operation.result(), Some(Datum::Nil | Datum::Int(0)));
+    violated.operations.is_empty()
+        || history.operations().filter(is_empty).any(|operation| violated.operations.contains(&operation.index()))
 }
 
 /// Returns the assumption to list when the choice changes the verdict.

@@ -5,10 +5,12 @@
 //! if a store directory names it, or if the history has a shape that only Maelstrom records. A name
 //! counts only if the operations agree with it.
 
-use super::applicable::models_for;
+use super::preparation::PreparedCase;
 use super::registry::find;
 use crate::checker::Domain;
 use crate::checker::case::Case;
+use crate::history::History;
+use crate::history::columns::EventView;
 use crate::history::event::EventType;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::{Record, Recording};
@@ -129,11 +131,11 @@ impl TestSettings {
 
     /// Chooses the models for a history that this test recorded.
     pub fn default_models(&self, case: &Case, options: &CheckOptions) -> DefaultModels {
-        let applicable = models_for(case, options);
+        let prepared = PreparedCase::of(case);
+        let applicable = prepared.models(options);
         let owned = |names: &[&str]| names.iter().map(|&name| name.to_owned()).collect::<Vec<_>>();
         let converges = applicable == ["counter"] || applicable == ["set", "set-full"];
-        let is_recognized =
-            converges && self.workload.is_none() && case.recording.as_ref().is_some_and(has_maelstrom_final_reads);
+        let is_recognized = converges && self.workload.is_none() && has_maelstrom_final_reads(prepared.history());
 
         let (required, additional) = match self.promise() {
             promise if is_recognized || (converges && promise == Some(EVENTUAL)) => {
@@ -195,14 +197,12 @@ fn maelstrom_error(record: &Record) -> Option<&str> {
 }
 
 /// Whether a history of broadcasts or of one counter has reads with `:final? true`.
-fn has_maelstrom_final_reads(recording: &Recording) -> bool {
-    let is_plain = |record: &Record| record.key.is_none() && matches!(&*record.f, "add" | "broadcast" | "read");
-    let is_set = |record: &Record| record.value.items().is_some();
-    let has_mark =
-        |record: &Record| record.details.as_ref().and_then(|all| all.get("final?")) == Some(&Datum::Bool(true));
-    let records = || recording.client_records();
+fn has_maelstrom_final_reads(history: &History<'_>) -> bool {
+    let is_plain = |event: EventView<'_>| event.key().is_none() && matches!(event.f(), "add" | "broadcast" | "read");
+    let has_mark = |event: EventView<'_>| event.details().and_then(|all| all.get("final?")) == Some(&Datum::Bool(true));
+    let events = || history.client_events();
 
-    records().any(has_mark)
-        && records().all(is_plain)
-        && (records().any(|record| &*record.f == "broadcast") || !records().any(is_set))
+    events().any(has_mark)
+        && events().all(is_plain)
+        && (events().any(|event| event.f() == "broadcast") || events().all(|event| event.value().items().is_none()))
 }

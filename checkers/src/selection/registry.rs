@@ -19,7 +19,7 @@ use crate::datatypes::locks::{fenced_lock, leader_election, mutex, reentrant_mut
 use crate::datatypes::logs::{comments, log};
 use crate::datatypes::queues::{priority_queue, queue, stack, total_queue};
 use crate::datatypes::sets::{eventual, removals, set, set_full};
-use crate::datatypes::{bank, echo, unique_ids};
+use crate::datatypes::{bank, bank_transfers, echo, unique_ids};
 use crate::registers::atomicity::{linearizable, regular, safe, sequential, staleness, two_atomic};
 use crate::registers::causality::{causal, causal_convergence, causal_memory, pram};
 use crate::registers::sessions::{
@@ -64,6 +64,7 @@ pub(crate) const CHECKERS: &[Checker] = &[
     total_queue::CHECKER,
     unique_ids::CHECKER,
     bank::CHECKER,
+    bank_transfers::CHECKER,
     long_fork::CHECKER,
     adya_g2::CHECKER,
     broadcast::CHECKER,

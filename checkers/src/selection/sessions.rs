@@ -4,19 +4,19 @@
 //! client's session continues. The indeterminate operation follows the earlier operations of its
 //! session, and no later operation has to reflect it.
 
-use std::collections::BTreeMap;
-
 use super::check::{judge, note_alias};
 use super::lattice::implies;
+use super::preparation::PreparedCase;
 use super::registry::{UnknownChecker, find};
 use crate::checker::case::Case;
-use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::context::Context;
+use crate::checker::guarantee::SessionGuarantee;
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, TimeOrder};
 use crate::datatypes::key_value::scans;
-use crate::history::recording::Process;
+use crate::history::History;
 use crate::history::recording::interpretation::NilReads;
-use crate::history::registers::{Registers, Sessions};
+use crate::history::registers::Registers;
 use crate::registers::failed_deletes;
 use crate::registers::known_order::KnownOrder;
 use crate::registers::sessions::siblings::{self, Scope};
@@ -56,7 +56,7 @@ pub fn judge_with_semantics(
 ) -> Result<Verdict, UnknownChecker> {
     let plain = |case: &Case| Ok(judge(case, &[model], options)?.remove(0));
     if semantics.has_client_contexts() && model == scans::CHECKER.name && options.clock_error == 0 {
-        return Ok(scans::check(case, options, semantics));
+        return Ok(scans::check(&case.to_history(), options, semantics));
     }
     let applies =
         |checker: &&Checker| depends_on_sessions(model) || checker.name == monotonic_quorum_reads::CHECKER.name;
@@ -78,93 +78,86 @@ pub fn judge_with_semantics(
 
     let has_registers = !case.history.operations.is_empty() && !case.history.has_collections;
     if has_registers && checker.register_properties().is_some() {
-        let mut verdict = check_registers(checker, case, options, semantics);
+        let mut verdict =
+            check_registers(checker, &History::of_run(&case.history), &Context::new(case, options), semantics);
         // A subject's client may retry a delete, and so give it a version that it does not report.
         if verdict.judgement != Judgement::Violated && semantics.start_version.is_some() {
             verdict = failed_deletes::check(&case.history, &semantics.versions, verdict);
         }
         return Ok(note_alias(verdict, model));
     }
-    match with_a_process_per_session(case, semantics) {
-        Some(renumbered) => {
-            let mut verdict = plain(&renumbered)?;
-            verdict.assume("Process numbers stand for sessions, so they can differ from those in the history.");
-            Ok(verdict)
-        }
-        None => plain(case),
+    if semantics.sessions.is_empty() || case.recording.is_none() {
+        return plain(case);
     }
+    // These models take a process for a session.
+    let renumbered = case.to_history().with_processes(&semantics.sessions);
+    let mut verdict = note_alias(PreparedCase::with_history(case, renumbered).check(checker, options), model);
+    verdict.assume("Process numbers stand for sessions, so they can differ from those in the history.");
+    Ok(verdict)
 }
 
-fn check_registers(checker: &Checker, case: &Case, options: &CheckOptions, semantics: &Semantics) -> Verdict {
+fn check_registers(checker: &Checker, history: &History<'_>, context: &Context<'_>, semantics: &Semantics) -> Verdict {
+    let options = context.options;
     if let Some((name, scope)) = SIBLING_SCOPES.into_iter().find(|(name, _)| options.siblings && *name == checker.name)
     {
-        return siblings::check(name, scope, &case.history, options, semantics);
+        return siblings::check(name, scope, &context.run.history, options, semantics);
     }
 
-    // Sequential and causal consistency allow any order of writes that explains the reads.
-    let unordered = || Semantics { sessions: semantics.sessions.clone(), ..Semantics::default() };
+    let by_process = history.registers().expect("the log has only register operations");
+    let by_session = || by_process.with_sessions(|op| semantics.session_of(op).0);
     if let Some(guarantee) = checker.register_properties().and_then(|properties| properties.guarantee) {
-        return match guarantee.session {
-            SessionGuarantee::Everything => check_guarantee_with(checker.name, guarantee, case, options, &unordered()),
-            _ => check_by_key(checker.name, guarantee, case, options, semantics),
+        if guarantee.session == SessionGuarantee::Everything {
+            // Sequential consistency allows any order of writes that explains the reads.
+            let unordered = Semantics { sessions: semantics.sessions.clone(), ..Semantics::default() };
+            return check_guarantee_with(checker.name, guarantee, by_process, context, &unordered);
+        }
+        let verdict = check_guarantee_with(checker.name, guarantee, by_process, context, semantics);
+        if verdict.judgement == Judgement::Violated || semantics.versions.is_empty() {
+            return verdict;
+        }
+        return match KnownOrder::new(&by_session(), semantics) {
+            Some(order) => order.report(&order.inversions_by_key(guarantee), verdict),
+            None => verdict,
         };
     }
 
-    let compact = Case { registers: Some(registers_by_session(case, semantics)), ..Case::default() };
+    let registers = &by_session();
     let edges = match checker.name {
         name if name == monotonic_writes::CHECKER.name => SessionEdges::WritesAndReads,
         name if name == writes_follow_reads::CHECKER.name => SessionEdges::AfterReads,
         name => {
-            let verdict = (checker.check)(&compact, options);
+            let verdict = (checker.check)(&history.with_registers(registers.clone()), context);
             return match verdict.judgement != Judgement::Violated && implies(name, "causal") {
-                true => check_visible(verdict, SessionEdges::Everything, &compact, options, &Semantics::default()),
+                true => check_visible(verdict, SessionEdges::Everything, registers, options, &Semantics::default()),
                 false => verdict,
             };
         }
     };
-    let registers = compact.registers.as_ref().expect("the case was built from registers");
     let verdict = check_visibility(checker.name, Model::Session(edges), registers, options);
     if verdict.judgement == Judgement::Violated {
         return verdict;
     }
 
     // Both models include monotonic reads, whose check knows more about the order and about deletes.
-    let reads = check_guarantee_with(checker.name, monotonic_reads::GUARANTEE, case, options, semantics);
+    let reads = check_guarantee_with(checker.name, monotonic_reads::GUARANTEE, by_process, context, semantics);
     match reads.judgement {
         Judgement::Violated => reads,
-        Judgement::Unknown if reads.evidence.contains_key(Reason::Ambiguous.name()) => {
-            let visible = check_visible(verdict, edges, &compact, options, semantics);
+        Judgement::Unknown if reads.reason() == Some(Reason::Ambiguous) => {
+            let visible = check_visible(verdict, edges, registers, options, semantics);
             if visible.judgement == Judgement::Holds { reads } else { visible }
         }
-        _ => check_visible(Verdict { assumptions: reads.assumptions, ..verdict }, edges, &compact, options, semantics),
-    }
-}
-
-fn check_by_key(
-    name: &str,
-    guarantee: Guarantee,
-    case: &Case,
-    options: &CheckOptions,
-    semantics: &Semantics,
-) -> Verdict {
-    let verdict = check_guarantee_with(name, guarantee, case, options, semantics);
-    if verdict.judgement == Judgement::Violated || semantics.versions.is_empty() {
-        return verdict;
-    }
-    match KnownOrder::new(&registers_by_session(case, semantics), semantics) {
-        Some(order) => order.report(&order.inversions_by_key(guarantee), verdict),
-        None => verdict,
+        _ => check_visible(Verdict { assumptions: reads.assumptions, ..verdict }, edges, registers, options, semantics),
     }
 }
 
 fn check_visible(
     mut verdict: Verdict,
     edges: SessionEdges,
-    compact: &Case,
+    registers: &Registers,
     options: &CheckOptions,
     semantics: &Semantics,
 ) -> Verdict {
-    let Some(order) = compact.registers.as_ref().and_then(|registers| KnownOrder::new(registers, semantics)) else {
+    let Some(order) = KnownOrder::new(registers, semantics) else {
         return verdict;
     };
     let Some(inversions) = order.visible_inversions(edges, options.budget.memory_bytes_max) else {
@@ -175,35 +168,4 @@ fn check_visible(
         true => order.check_order_across_keys(edges, verdict),
         false => order.report(&inversions, verdict),
     }
-}
-
-fn registers_by_session(case: &Case, semantics: &Semantics) -> Registers {
-    let mut registers = Registers::from_history(&case.history);
-    let mut sessions = Sessions::default();
-    for op in &mut registers.ops {
-        op.session = sessions.of(semantics.sessions.get(&op.index).copied().unwrap_or(op.process));
-    }
-    Registers { sessions: sessions.count, ..registers }
-}
-
-/// Renumbers the processes of a recording, for the models that take a process for a session. Returns
-/// `None` if every process already is a session.
-fn with_a_process_per_session(case: &Case, semantics: &Semantics) -> Option<Case> {
-    if semantics.sessions.is_empty() {
-        return None;
-    }
-    let original = case.recording.as_ref()?;
-    let mut numbers = BTreeMap::new();
-    for operation in original.operations().ok()?.all {
-        let Some(session) = semantics.sessions.get(&operation.index()) else { continue };
-        let records = [Some(operation.invocation), operation.completion].into_iter().flatten();
-        numbers.extend(records.map(|record| (record.index, session.0)));
-    }
-    let mut renumbered = case.clone();
-    for record in renumbered.recording.iter_mut().flat_map(|recording| &mut recording.records) {
-        if let Some(number) = numbers.get(&record.index) {
-            record.process = Process::Client(*number);
-        }
-    }
-    Some(renumbered)
 }

@@ -11,18 +11,18 @@
 
 use super::registry::checkers;
 use super::vocabularies;
-use crate::checker::ignorable::is_ignorable;
 use crate::checker::vocabulary::{Mismatch, Problem, Vocabulary};
 use crate::checker::{Checker, Domain, RefutedBy};
+use crate::history::History;
 use crate::history::event::Outcome;
-use crate::history::recording::Recording;
-use crate::history::recording::pairing::RecordedOperation;
+use crate::history::ignorable::is_ignorable;
+use crate::history::operation::PairedOperation;
 use crate::util::text::capitalized;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
-fn is_ignored(operation: &RecordedOperation<'_>, ignored: &[String]) -> bool {
+fn is_ignored(operation: &PairedOperation<'_>, ignored: &[String]) -> bool {
     ignored.iter().any(|name| name == operation.f())
 }
 
@@ -35,7 +35,7 @@ pub(crate) fn is_skipped(unfit: &Mismatch<'_>, ignored: &[String]) -> bool {
 
 /// Whether the operation says nothing about the kind of workload, so that model selection can
 /// disregard it.
-pub(crate) fn is_incidental(operation: &RecordedOperation<'_>, ignored: &[String]) -> bool {
+pub(crate) fn is_incidental(operation: &PairedOperation<'_>, ignored: &[String]) -> bool {
     let is_common = || matches!(operation.f(), "read" | "write" | "cas" | "txn");
     is_ignorable(operation)
         || is_ignored(operation, ignored)
@@ -43,7 +43,7 @@ pub(crate) fn is_incidental(operation: &RecordedOperation<'_>, ignored: &[String
 }
 
 /// Whether any model knows the function of the operation.
-fn is_known_to_any_model(operation: &RecordedOperation<'_>) -> bool {
+fn is_known_to_any_model(operation: &PairedOperation<'_>) -> bool {
     checkers().iter().filter_map(vocabularies::of).any(|vocabulary| vocabulary.knows(operation))
 }
 
@@ -51,11 +51,12 @@ fn is_known_to_any_model(operation: &RecordedOperation<'_>) -> bool {
 pub(crate) fn account_for_mismatches(
     mut verdict: Verdict,
     checker: &Checker,
-    recording: &Recording,
+    history: &History<'_>,
     vocabulary: &Vocabulary,
-    unfit: &[Mismatch<'_>],
+    unfit: &[(u32, Problem)],
     options: &CheckOptions,
 ) -> Verdict {
+    let unfit = Mismatch::all(history, unfit);
     let (skipped, unchecked): (Vec<&Mismatch<'_>>, Vec<_>) =
         unfit.iter().partition(|unfit| is_skipped(unfit, &options.ignored_functions));
     for Mismatch { operation, .. } in skipped {
@@ -65,11 +66,11 @@ pub(crate) fn account_for_mismatches(
     }
 
     let Some(first) = unchecked.first() else { return verdict };
-    let operations = recording.operations().unwrap_or_default().all;
+    let operations: Vec<_> = history.operations().collect();
     let place = first.location();
     let reason = first.reason();
     let is_violated = verdict.judgement == Judgement::Violated;
-    let has_order = !recording.no_real_time && options.clock_error == 0;
+    let has_order = history.has_real_time() && options.clock_error == 0;
     if is_violated && has_order && !may_explain(&verdict, checker, vocabulary, &operations, &unchecked) {
         verdict
             .assume(format!("{} was not checked, but it cannot explain the violation: {reason}.", capitalized(&place)));
@@ -104,10 +105,10 @@ fn may_explain(
     verdict: &Verdict,
     checker: &Checker,
     vocabulary: &Vocabulary,
-    operations: &[RecordedOperation<'_>],
+    operations: &[PairedOperation<'_>],
     unchecked: &[&Mismatch<'_>],
 ) -> bool {
-    let involved: Vec<&RecordedOperation<'_>> =
+    let involved: Vec<&PairedOperation<'_>> =
         operations.iter().filter(|operation| verdict.operations.contains(&operation.index())).collect();
     // An unexpected value, or a function of another model, suggests a different workload, in which
     // the violation may be legal.
@@ -127,15 +128,15 @@ fn may_explain(
 }
 
 /// Whether these operations violate the model regardless of the state before the first of them.
-fn is_self_contained(checker: &Checker, involved: &[&RecordedOperation<'_>]) -> bool {
+fn is_self_contained(checker: &Checker, involved: &[&PairedOperation<'_>]) -> bool {
     match checker.properties.refuted_by {
         RefutedBy::Nothing => involved.len() > 1,
         // Only models of real time guarantee that a completed write hides the earlier state.
         RefutedBy::EarlierUntilOverwritten => {
             let overwrites =
-                |operation: &RecordedOperation<'_>| matches!(operation.f(), "write" | "w" | "put" | "delete" | "d");
+                |operation: &PairedOperation<'_>| matches!(operation.f(), "write" | "w" | "put" | "delete" | "d");
             involved.iter().all(|operation| {
-                let precedes = |write: &&RecordedOperation<'_>| {
+                let precedes = |write: &&PairedOperation<'_>| {
                     overwrites(write)
                         && write.key() == operation.key()
                         && write.ended.is_some_and(|ended| ended < operation.began)

@@ -3,7 +3,7 @@
 use crate::checker::vocabulary::Vocabulary;
 use crate::checker::{Checker, Domain};
 use crate::registers::atomicity::linearizable;
-use crate::transactions::from_recording;
+use crate::transactions;
 
 /// Returns the vocabulary of a model. Models of a run, such as `availability`, accept every
 /// operation and have none.
@@ -11,7 +11,7 @@ pub(crate) fn of(checker: &Checker) -> Option<&'static Vocabulary> {
     match checker.domain {
         Domain::Run => None,
         Domain::Registers(_) => Some(&linearizable::OPERATIONS),
-        Domain::Transactions => Some(&from_recording::OPERATIONS),
+        Domain::Transactions => Some(&transactions::vocabulary::OPERATIONS),
         Domain::Data(_, vocabulary) | Domain::Exclusive { vocabulary, .. } => Some(vocabulary),
     }
 }

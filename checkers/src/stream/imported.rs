@@ -1,5 +1,4 @@
-//! Streams an imported history as register events. The events match what
-//! [`Registers::from_recording`] would produce, and times are positions in the recording.
+//! Reads an imported history of registers in passes. Times are positions in the history.
 //!
 //! [`survey`] first determines the properties that depend on the complete file: whether values are
 //! key-value pairs, whether they are all integers, whether registers start at 0, and whether the
@@ -8,33 +7,33 @@
 //!
 //! Records that are out of order, records without a process number and completions without an
 //! invocation cannot be streamed. They require the complete history in memory.
-//!
-//! [`Registers::from_recording`]: crate::registers::Registers::from_recording
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 
+use super::events::{Events, RegisterEvent};
 use crate::checker::shape::is_composite;
 use crate::formats::import::error::ImportError;
 use crate::formats::import::options::Settings;
-use crate::formats::import::ordered::{Declined, FileSummary, Place, read_records};
+use crate::formats::import::ordered::{Declined, FileSummary, read_records};
+use crate::history::History;
+use crate::history::empty_reads::{ReadEvidence, is_nil_read};
 use crate::history::event::{EventType, Function, ProcessId};
-use crate::history::nil_reads;
+use crate::history::paired::Source;
 use crate::history::recording::Record;
 use crate::history::recording::clients::ByProcess;
 use crate::history::recording::conditions::is_conditional;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::interpretation::NilReads;
-use crate::history::recording::pairing::{ClientState, Step, reused_note};
-use crate::history::registers::Clock;
-use crate::history::registers::events::{Events, RegisterEvent};
-use crate::history::registers::from_recording::register_function;
+use crate::history::recording::pairing::{
+    ClientState, Step, in_flight_note, overlap_error, require_same_function, reused_note,
+};
+use crate::history::registers::NO_KEY;
+use crate::history::siblings::SIBLINGS_MARKER;
+use crate::history::sources::StreamBuilder;
+use crate::history::versions::ReportedVersions;
 use crate::selection::promised::has_lin_kv_error;
 use crate::util::hash::Interner;
 use crate::util::text::capitalized;
-
-/// The key of a register that has none.
-const NO_KEY: &str = "register";
 
 /// The properties of a file that require reading all of it.
 #[derive(Debug, Default)]
@@ -44,35 +43,22 @@ pub(crate) struct Survey {
     is_keyed: bool,
     /// Whether all values are non-negative integers.
     is_plain: bool,
-    /// The meaning of successful nil reads, or `None` if there are none.
-    pub(crate) nil_reads: Option<NilReads>,
-    /// The number of reads that returned a value.
-    pub(crate) observations: u64,
-    may_read_initial_zero: bool,
+    pub(crate) source: Source,
+    pub(crate) reads: ReadEvidence,
     /// The earliest position at which 0 may have been written to each key.
     written_zeros: BTreeMap<Box<str>, u32>,
 }
 
 /// Reads a file to determine its [`Survey`].
-pub(crate) fn survey(
-    file: io::Result<impl Read>,
-    settings: &Settings,
-    is_keyed: bool,
-    nil_reads: Option<NilReads>,
-) -> Result<Survey, Declined> {
+pub(crate) fn survey(file: io::Result<impl Read>, settings: &Settings, is_keyed: bool) -> Result<Survey, Declined> {
     let mut survey = Survey { is_keyed, is_plain: true, ..Survey::default() };
-    let mut has_nil_read = false;
-    let mut is_bare = true;
     let mut writes_collections = false;
     let mut collection_read = None;
     let (summary, unfinished) = read_operations(file, settings, is_keyed, &mut |record, _, open| {
-        is_bare &= nil_reads::is_bare(record);
+        survey.reads.see(record.kind, &record.f, &record.value, &record.process, record.time.is_some());
         writes_collections |= is_composite(&open.invocation.value);
         if record.kind == EventType::Ok && open.f == Function::Read {
-            has_nil_read |= record.value.is_nil();
-            survey.observations += u64::from(!record.value.is_nil());
             collection_read = collection_read.or(is_composite(&record.value).then_some(record.line));
-            survey.may_read_initial_zero |= record.value == Datum::Int(0) && !settings.starts_empty;
         }
         if matches!(record.kind, EventType::Invoke | EventType::Ok) {
             survey.is_plain &= matches!(record.value, Datum::Nil | Datum::Int(0..));
@@ -92,18 +78,11 @@ pub(crate) fn survey(
         survey.note_zero(open);
     }
 
-    let by_format = || nil_reads::default_for_format(summary.format, summary.has_indices, is_bare);
-    let nil_reads = has_nil_read.then(|| nil_reads.unwrap_or_else(by_format));
-    Ok(Survey { records: summary.records, notes: summary.notes, nil_reads, ..survey })
+    let source = super::history::source(&summary, settings);
+    Ok(Survey { records: summary.records, notes: summary.notes, source, ..survey })
 }
 
 impl Survey {
-    /// If registers start at 0, returns the earliest position at which 0 may have been written to
-    /// each key.
-    pub(crate) fn zeros(&self) -> Option<&BTreeMap<Box<str>, u32>> {
-        (self.may_read_initial_zero && self.nil_reads != Some(NilReads::Absent)).then_some(&self.written_zeros)
-    }
-
     /// Records the position of an operation that may have taken effect, if it writes 0.
     fn note_zero(&mut self, open: &Open) {
         if open.f == Function::Write && open.invocation.value == Datum::Int(0) {
@@ -116,26 +95,33 @@ impl Survey {
 /// Whether a record of a register says more than its function, key and value do. Only the check of
 /// all records takes that into account.
 pub(super) fn has_further_meaning(record: &Record) -> bool {
-    record.details.is_some()
+    // The versions and the siblings in the log of a run need its plan, so a file check ignores them.
+    let is_reported_version = |(name, _): &(Datum, Datum)| name.as_name() == Some(ReportedVersions::FIELD);
+    let has_details = |details: &Datum| !details.entries().is_some_and(|all| all.iter().all(is_reported_version));
+    let is_remark = |error: &Datum| !error.as_name().is_some_and(|text| text.contains(SIBLINGS_MARKER));
+    record.version.is_some()
+        || record.details.as_deref().is_some_and(has_details)
         || is_conditional(record)
-        || (record.kind == EventType::Ok && record.error.is_some())
+        || (record.kind == EventType::Ok && record.error.as_deref().is_some_and(is_remark))
         || has_lin_kv_error(record)
 }
 
 /// A register operation in flight.
 #[derive(Debug)]
-struct Open {
+pub(super) struct Open {
     f: Function,
-    key: String,
+    pub(super) key: String,
     invocation: Record,
-    began: u32,
+    client: u64,
+    /// The position of the invocation.
+    pub(super) began: u32,
 }
 
 impl Open {
     /// An error explains why the history cannot be streamed as registers.
-    fn new(invocation: Record, began: u32) -> Result<Open, String> {
+    fn new(invocation: Record, client: u64, began: u32) -> Result<Open, String> {
         let Record { line, f: name, key, value, .. } = &invocation;
-        let f = match register_function(name) {
+        let f = match Function::of_register(name) {
             None => {
                 return Err(format!(
                     "Line {line}: `{name}` is not a register operation: expected read, write or delete."
@@ -149,7 +135,7 @@ impl Open {
         };
 
         let key = key.as_ref().map_or_else(|| NO_KEY.to_owned(), ToString::to_string);
-        Ok(Open { f, key, invocation, began })
+        Ok(Open { f, key, invocation, client, began })
     }
 
     /// Requires that a completion adds nothing to the invocation but the result of a read.
@@ -165,8 +151,8 @@ impl Open {
     }
 }
 
-/// Takes a record with its place and its operation.
-type OperationSink<'s> = &'s mut dyn FnMut(&Record, Place, &Open) -> Result<(), String>;
+/// Takes a record with its position and its operation.
+type OperationSink<'s> = &'s mut dyn FnMut(&Record, u32, &Open) -> Result<(), String>;
 
 /// Passes each client record of a file to `sink`, and returns the operations that never completed.
 fn read_operations(
@@ -182,23 +168,26 @@ fn read_operations(
     let mut reused = 0;
 
     let mut summary = read_records(&mut reader, settings, is_keyed, &mut |record, place| {
-        let client = clients.of_number(place.client);
+        let Some(number) = place.client else { return Ok(()) };
+        let client = clients.of_number(number);
         let line = record.line;
         if has_further_meaning(&record) {
             return Err(format!("Line {line}: this record has fields that one pass cannot take into account."));
         }
 
-        let step = client.step(&record, |began| &in_flight[&began].invocation, &mut reused);
-        match step.map_err(|error| capitalized(&format!("{error}.")))? {
+        let sentence = |error| capitalized(&format!("{error}."));
+        match client.step(record.kind, &mut reused) {
+            Step::Overlaps(began) => Err(sentence(overlap_error(&record, &in_flight[&began].invocation))),
             Step::Begins => {
                 let began = *client.open.insert(place.position as usize);
-                let open = in_flight.entry(began).or_insert(Box::new(Open::new(record, place.position)?));
-                sink(&open.invocation, place, open)
+                let open = in_flight.entry(began).or_insert(Box::new(Open::new(record, number, place.position)?));
+                sink(&open.invocation, place.position, open)
             }
             Step::Ends(began) => {
                 let open = in_flight.remove(&began).expect("the operation is in flight");
+                require_same_function(&record, &open.invocation).map_err(sentence)?;
                 open.require_plain(&record)?;
-                sink(&record, place, &open)
+                sink(&record, place.position, &open)
             }
             Step::EndsWithoutInvocation => {
                 Err(format!("Line {line}: {} completes {}, which it never started.", record.process, record.f))
@@ -206,7 +195,7 @@ fn read_operations(
         }
     })?;
 
-    summary.notes.extend(reused_note(reused));
+    summary.notes.extend(in_flight_note(in_flight.len() as u64).into_iter().chain(reused_note(reused)));
     Ok((summary, in_flight.into_values().map(|open| *open).collect()))
 }
 
@@ -218,13 +207,27 @@ pub(crate) struct ImportedEvents<F> {
     /// The interned non-integer values, whose numbers stay the same across passes.
     texts: Interner,
     text_bytes_max: u64,
-    /// Whether a write of 0 becomes a delete, and every read of 0 a read of an absent key.
-    pub(crate) deletes_zeros: bool,
+    /// Whether the events show reads of nil as failed.
+    pub(crate) skips_nil_reads: bool,
 }
 
 impl<R: Read, F: FnMut() -> io::Result<R>> ImportedEvents<F> {
     pub(crate) fn new(open: F, settings: Settings, survey: Survey, text_bytes_max: u64) -> ImportedEvents<F> {
-        ImportedEvents { open, settings, survey, texts: Interner::default(), text_bytes_max, deletes_zeros: false }
+        ImportedEvents { open, settings, survey, texts: Interner::default(), text_bytes_max, skips_nil_reads: false }
+    }
+
+    /// Reads the operations that `wanted` accepts. It must give the same answer for both of their records.
+    pub(super) fn part(&mut self, mut wanted: impl FnMut(&Open) -> bool) -> Result<History<'static>, Declined> {
+        let mut builder = StreamBuilder::default();
+        read_operations((self.open)(), &self.settings, self.survey.is_keyed, &mut |record, _, open| {
+            if wanted(open) {
+                builder.push(record.clone(), Some(open.client));
+            }
+            Ok(())
+        })?;
+        let (mut history, _) = builder.finish(self.survey.source.clone());
+        history.whole = Some(self.survey.reads);
+        Ok(history)
     }
 }
 
@@ -245,43 +248,28 @@ fn number(value: &Datum, is_plain: bool, texts: &mut Interner, bytes_max: u64) -
 impl<R: Read, F: FnMut() -> io::Result<R>> Events for ImportedEvents<F> {
     type Error = Declined;
 
-    fn read(
-        &mut self,
-        mut sink: impl FnMut(&RegisterEvent<'_>) -> Result<(), String>,
-    ) -> Result<Vec<String>, Declined> {
-        let ImportedEvents { open, settings, survey, texts, text_bytes_max, deletes_zeros } = self;
-        read_operations(open(), settings, survey.is_keyed, &mut |record, place, Open { f, key, invocation, .. }| {
-            let is_deleted = |value: &Datum| *deletes_zeros && *value == Datum::Int(0);
-            let f = if is_deleted(&invocation.value) { Function::Delete } else { *f };
-            let is_unknown = survey.nil_reads == Some(NilReads::Unknown) && nil_reads::is_nil_read(record);
-            let kind = if is_unknown { EventType::Fail } else { record.kind };
-
+    fn read(&mut self, mut sink: impl FnMut(&RegisterEvent<'_>)) -> Result<(), Declined> {
+        let ImportedEvents { open, settings, survey, texts, text_bytes_max, skips_nil_reads } = self;
+        let reads = if *skips_nil_reads { survey.reads.without_nil_reads() } else { survey.reads };
+        let starts_at_zero = reads.starts_at_zero(&survey.source.reading);
+        read_operations(open(), settings, survey.is_keyed, &mut |record, position, Open { f, key, client, .. }| {
+            let is_skipped = *skips_nil_reads && is_nil_read(record.kind, &record.f, &record.value);
+            let kind = if is_skipped { EventType::Fail } else { record.kind };
             let has_value = match (f, kind) {
                 (Function::Write, EventType::Invoke) => true,
-                (Function::Read, EventType::Ok) if is_deleted(&record.value) => false,
-                (Function::Read, EventType::Ok) => {
-                    // A read of the initial 0 becomes a read of an absent key.
-                    let zeros = if record.value == Datum::Int(0) { survey.zeros() } else { None };
-                    zeros.is_none_or(|zeros| zeros.get(key.as_str()).is_some_and(|written| *written <= place.position))
+                // A read of the initial 0 becomes a read of an absent key.
+                (Function::Read, EventType::Ok) if starts_at_zero && record.value == Datum::Int(0) => {
+                    survey.written_zeros.get(key.as_str()).is_some_and(|written| *written <= position)
                 }
+                (Function::Read, EventType::Ok) => true,
                 _ => false,
             };
             let value = if has_value { number(&record.value, survey.is_plain, texts, *text_bytes_max)? } else { None };
 
-            let time = u64::from(place.position);
-            let process = ProcessId(place.client);
-            sink(&RegisterEvent { index: record.index, time, kind, process, f, key, value })
+            let process = ProcessId(*client);
+            sink(&RegisterEvent { index: record.index, time: position.into(), kind, process, f: *f, key, value });
+            Ok(())
         })?;
-
-        // The survey already has the notes.
-        Ok(Vec::new())
-    }
-
-    fn clock(&self) -> Clock {
-        Clock::Positions
-    }
-
-    fn values(&self) -> Option<Vec<Box<str>>> {
-        (!self.survey.is_plain).then(|| self.texts.texts().to_vec())
+        Ok(())
     }
 }

@@ -5,43 +5,35 @@
 //! The next route then reads the file again.
 
 use std::fmt;
-use std::io::{BufReader, Read};
+use std::io::Read;
 
 use hearsay_support::sizes::format_size;
 use thiserror::Error;
 
-use super::{JudgeFileError, JudgedFile, can_judge, check_compact, check_stream, judge_jsonl, native, whole_bytes};
+use super::compact::{expected_operations, sample};
+use super::{JudgeFileError, JudgedFile, check_compact, check_stream, history, native, whole_bytes};
 use crate::checker::case::Case;
 use crate::formats::import::error::LoadError;
 use crate::formats::import::importer::{Description, Imported};
 use crate::formats::import::options::Settings;
 use crate::formats::import::{format_of, read_transactions};
-use crate::history::jsonl::ReadError;
+use crate::history::event::Function;
 use crate::history::recording::format::Format;
 use crate::history::recording::{Known, KnownError};
 use crate::selection::lattice::Lattice;
-use crate::selection::register_models::REGISTER_MODELS;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::witness::Linearization;
 use crate::verdict::{Judgement, Verdict};
 
 /// Imported histories of at least this size are read into a compact form, if there is one.
 const COMPACT_BYTES_MIN: u64 = 4 << 20;
-/// Native histories of at least this size are streamed, if the requested models allow it.
-const NATIVE_STREAM_BYTES_MIN: u64 = 32 << 20;
-/// The memory that a native history needs per byte of its file, including the models' data.
-const NATIVE_MEMORY_PER_BYTE: u64 = 4;
-/// Smaller native histories are read as records. They may have too few operations for a verdict,
-/// and the explanations of records say what is missing.
-const NATIVE_OPERATIONS_MIN: usize = 1_000;
-const READ_BUFFER_BYTES: usize = 1 << 18;
 
 /// How a history was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route {
     /// Every record is in memory.
     Records,
-    /// Only the form that the models need was built.
+    /// The history, or the index that its models need, was built while the file was read.
     Compact,
     /// The registers were checked in passes over the file.
     Streamed,
@@ -129,12 +121,6 @@ struct File<'a> {
     open: Box<dyn Fn() -> Box<dyn Read + 'a> + 'a>,
 }
 
-impl<'a> File<'a> {
-    fn lines(&self) -> BufReader<Box<dyn Read + 'a>> {
-        BufReader::with_capacity(READ_BUFFER_BYTES, (self.open)())
-    }
-}
-
 impl fmt::Debug for File<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name)
@@ -191,9 +177,21 @@ impl<'a> Reader<'a> {
     /// Returns an error if a file is invalid, or if no route stays within the memory limit.
     pub fn check_or_load(&self, request: &Request<'_>, options: Options<'_>) -> Result<Routed, RouteError> {
         let ([file], None) = (self.files.as_slice(), request.known) else { return self.load_records(request) };
-        if let Some(routed) = self.read_native(file, request, options)? {
-            return Ok(routed);
+        let mut routed = self.route(file, request, options)?;
+        let is_register = |f: &&str| Function::of_register(f).is_some();
+        let has_only_registers = match (&routed.case.recording, &routed.case.streamed) {
+            (Some(recording), _) => recording.function_names().iter().all(is_register),
+            (_, Some(history)) => history.function_names().iter().all(is_register),
+            _ => true,
+        };
+        let has_options = self.reinterprets_fields() || self.settings.options.format.is_some();
+        if routed.format == Some(Format::Json) && has_only_registers && !has_options && native::starts((file.open)()) {
+            routed.format = None;
         }
+        Ok(routed)
+    }
+
+    fn route(&self, file: &File<'_>, request: &Request<'_>, options: Options<'_>) -> Result<Routed, RouteError> {
         if request.needs_case {
             return self.load(file, request);
         }
@@ -240,45 +238,6 @@ impl<'a> Reader<'a> {
         if bytes <= bytes_max { Ok(()) } else { Err(RouteError::TooLarge { bytes, bytes_max }) }
     }
 
-    /// Streams or loads a native history. Returns `None` if the file needs the importer.
-    fn read_native(
-        &self,
-        file: &File<'_>,
-        request: &Request<'_>,
-        options: Options<'_>,
-    ) -> Result<Option<Routed>, RouteError> {
-        if self.reinterprets_fields() || self.settings.options.format.is_some() || !native::starts((file.open)()) {
-            return Ok(None);
-        }
-
-        let needed = file.bytes.saturating_mul(NATIVE_MEMORY_PER_BYTE);
-        let fits = needed <= self.settings.memory_bytes_max;
-        let models: Vec<&str> = match request.models {
-            [] if !fits || needed > options().budget.memory_bytes_max => {
-                REGISTER_MODELS.iter().map(|model| model.name).collect()
-            }
-            named => named.iter().map(String::as_str).collect(),
-        };
-        let can_stream_all = !models.is_empty() && models.iter().all(|model| can_judge(model));
-        if !request.needs_case && (!fits || (can_stream_all && file.bytes >= NATIVE_STREAM_BYTES_MIN)) {
-            return match judge_jsonl(|| Ok(file.lines()), &models, &options()) {
-                Err(JudgeFileError::Read(ReadError::History { .. } | ReadError::Malformed { .. })) => Ok(None),
-                Ok(judged) if native::may_blame_initial_zero(&judged.verdicts, file.lines()) => Ok(None),
-                judged => Ok(Some(Routed::streamed(None, judged?, true))),
-            };
-        }
-
-        self.require_memory(needed)?;
-        let Some(history) = native::read(file.lines()).map_err(JudgeFileError::Read)? else { return Ok(None) };
-        let notes = history.notes.clone();
-        let (route, case) = if history.operations.len() < NATIVE_OPERATIONS_MIN {
-            (Route::Records, Case { recording: Some(self.records().recording?), ..Case::default() })
-        } else {
-            (Route::Compact, Case { history, ..Case::default() })
-        };
-        Ok(Some(Routed { case, ..Routed::new(route, None, notes) }))
-    }
-
     fn check_compact(&self, file: &File<'_>, request: &Request<'_>, options: Options<'_>) -> Option<Routed> {
         let surely_fits = whole_bytes(file.bytes, Format::Log) <= self.settings.memory_bytes_max;
         if file.bytes < COMPACT_BYTES_MIN && surely_fits {
@@ -290,7 +249,10 @@ impl<'a> Reader<'a> {
             // The linearizations need about as much memory as the check.
             settings.memory_bytes_max /= 2;
         }
-        let compact = check_compact(&mut || Ok((file.open)()), file.bytes, &settings, request.models, options)?;
+        let Some(compact) = check_compact(&mut || Ok((file.open)()), file.bytes, &settings, request.models, options)
+        else {
+            return read_history(file, &settings, &options());
+        };
 
         let explained = if request.wants_linearizations { &compact.verdicts[..] } else { &[] };
         let linearizations =
@@ -363,6 +325,20 @@ impl<'a> Reader<'a> {
         let case = Case { recording: Some(recording), ..Case::default() };
         Ok(Routed { records, description, case, ..Routed::new(Route::Records, format, notes) })
     }
+}
+
+/// Builds the history while the file is read, if the file allows that.
+fn read_history(file: &File<'_>, settings: &Settings, options: &CheckOptions) -> Option<Routed> {
+    let sample = sample(&mut || Ok((file.open)()), settings).filter(|sample| !sample.is_textual)?;
+    let operations = expected_operations(file.bytes, settings);
+    let (history, summary) =
+        history::read(&mut (file.open)(), &sample, operations, settings, &options.ignored_functions)?;
+    Some(Routed {
+        records: summary.records,
+        description: summary.description,
+        case: Case { streamed: Some(history), ..Case::default() },
+        ..Routed::new(Route::Compact, Some(summary.format), summary.notes)
+    })
 }
 
 impl Routed {

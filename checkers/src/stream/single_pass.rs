@@ -5,19 +5,18 @@
 //! ([`crate::stream::versions`]). If session evidence is requested, it also stores flags for each
 //! pair of a session and a key. None of these grows with the number of operations.
 
+use super::events::{Events, PendingOperation, Processes, RegisterEvent};
 use super::versions::{Conflict, Horizon, Versions};
 use crate::checker::guarantee::Evidence;
 use crate::history::event::{EventType, Function};
 use crate::history::registers::Sessions;
-use crate::history::registers::events::{Events, PendingOperation, Processes, RegisterEvent};
 use crate::util::hash::{Interner, Table, hash_pair};
 
 /// The tuning parameters and memory limit of a pass.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PassSettings {
-    /// The number of events by which a recording may deviate from time order. Beyond that, versions
-    /// cannot be closed safely.
-    pub(crate) late_events: u64,
+    /// The number of events between two moves of the horizon, behind which versions are closed.
+    pub(crate) block_events: u64,
     /// The number of versions that a key must have before any are pruned.
     pub(crate) versions_min: usize,
     /// The maximum bytes for keys, versions and sessions.
@@ -32,7 +31,7 @@ const PAIR_BYTES: u64 = 24;
 
 impl Default for PassSettings {
     fn default() -> PassSettings {
-        PassSettings { late_events: 1024, versions_min: 64, bytes_max: u64::MAX }
+        PassSettings { block_events: 1024, versions_min: 64, bytes_max: u64::MAX }
     }
 }
 
@@ -73,7 +72,6 @@ pub(crate) struct PassSummary {
     pub(crate) evidence: Evidence,
     /// The peak number of versions stored for one key.
     pub(crate) versions_max: usize,
-    pub(crate) notes: Vec<String>,
 }
 
 /// The per-key times from which evidence is counted.
@@ -125,7 +123,7 @@ pub(crate) fn pass<E: Events>(
     with_sessions: bool,
     settings: PassSettings,
 ) -> Result<PassSummary, E::Error> {
-    let mut processes = events.processes();
+    let mut processes = Processes::default();
     let mut names = Interner::default();
     // For the session models, a process keeps its session after an indeterminate operation.
     let mut sessions = Sessions::default();
@@ -146,7 +144,7 @@ pub(crate) fn pass<E: Events>(
         versions: 0,
     };
 
-    let notes = events.read(|event| {
+    events.read(|event| {
         let key = names.number(event.key);
         if key as usize == pass.keys.len() {
             let new = Key { shown: NEVER, shown_by_read: NEVER };
@@ -156,14 +154,13 @@ pub(crate) fn pass<E: Events>(
 
         pass.time(event, &processes);
         if event.kind == EventType::Invoke {
-            let (_, begun) = processes.begin(event, key, 0)?;
+            let begun = processes.begin(event, key);
             pass.operations[key as usize] += 1;
             pass.begin(&begun);
         } else {
-            let (_, begun) = processes.end(event, key)?;
+            let begun = processes.end(event);
             pass.end(sessions.of(event.process), &begun, event);
         }
-        Ok(())
     })?;
 
     for open in processes.open().filter(|open| open.f != Function::Read) {
@@ -186,7 +183,6 @@ pub(crate) fn pass<E: Events>(
         changes: pass.changes,
         evidence: pass.evidence,
         versions_max: pass.versions_max,
-        notes: notes.into_iter().chain(processes.note()).collect(),
     })
 }
 
@@ -205,15 +201,9 @@ impl Pass {
 
     /// Advances the clock, and moves the horizon after each block of events.
     fn time(&mut self, event: &RegisterEvent<'_>, processes: &Processes) {
-        if event.time < self.horizon.events {
-            let late = self.settings.late_events;
-            self.unknown(|| format!("Event {} is recorded more than {late} events after later ones.", event.index));
-        } else if event.time > TIME_MAX {
-            self.unknown(|| format!("Event {} has a time beyond {TIME_MAX} ns.", event.index));
-        }
         self.latest = self.latest.max(event.time);
         self.events += 1;
-        if self.events.is_multiple_of(self.settings.late_events) {
+        if self.events.is_multiple_of(self.settings.block_events) {
             let reads = processes.open().filter(|open| open.f == Function::Read).map(|open| open.invoked).min();
             let events = self.latest_before;
             self.horizon = Horizon { events, reads: reads.unwrap_or(events).min(events) };
@@ -351,28 +341,40 @@ impl Pass {
 
 #[cfg(test)]
 mod tests {
+    use std::convert::Infallible;
+
     use proptest::prelude::*;
 
     use super::{Linearizability, PassSettings, pass};
-    use crate::history::event::{Event, EventType, Function, ProcessId};
-    use crate::history::registers::events::Lines;
-    use crate::history::registers::jsonl::registers_from_jsonl;
-    use crate::registers::reads_from::{Graph, UNKNOWN};
+    use crate::history::History;
+    use crate::history::event::{Event, EventType, Function, ProcessId, RunHistory};
+    use crate::registers::reads_from::Graph;
     use crate::registers::zones::zones_by_key;
+    use crate::stream::events::{Events, RegisterEvent};
 
-    /// A step of one of three clients: the client, a choice of function or outcome, the age of the
-    /// value that a read returns, and whether time advances.
-    type Step = (usize, u8, u8, bool);
+    impl Events for Vec<Event> {
+        type Error = Infallible;
+
+        fn read(&mut self, mut sink: impl FnMut(&RegisterEvent<'_>)) -> Result<(), Infallible> {
+            for event in self {
+                let Event { index, time, kind, process, f, value, .. } = *event;
+                sink(&RegisterEvent { index, time, kind, process, f, key: &event.key, value });
+            }
+            Ok(())
+        }
+    }
+
+    /// A step of one of three clients: the client, a choice of function or outcome, and the age of
+    /// the value that a read returns.
+    type Step = (usize, u8, u8);
 
     /// Builds a history of one or two keys whose reads return a recent, initial or arbitrary value.
     fn history(steps: &[Step]) -> Vec<Event> {
         let mut open: [Option<(Function, &str, Option<u64>)>; 3] = [None; 3];
         let mut processes = [0, 1, 2];
         let mut written = Vec::new();
-        let mut time = 0;
         let mut events = Vec::new();
-        for (client, choice, back, passes) in steps {
-            time += u64::from(*passes);
+        for (index, (client, choice, back)) in (0..).zip(steps) {
             let (kind, (f, key, value)) = match open[*client].take() {
                 None => {
                     let f = if choice % 2 == 0 { Function::Write } else { Function::Read };
@@ -403,8 +405,8 @@ mod tests {
 
             let process = ProcessId(processes[*client]);
             events.push(Event {
-                index: 0,
-                time,
+                index,
+                time: index,
                 kind,
                 process,
                 f,
@@ -421,33 +423,18 @@ mod tests {
         events
     }
 
-    fn text(mut events: Vec<Event>) -> Vec<u8> {
-        let mut text = Vec::new();
-        for (index, event) in (0..).zip(&mut events) {
-            event.index = index;
-            event.write_json_line(&mut text);
-        }
-        text
-    }
-
     fn steps(max: usize) -> impl Strategy<Value = Vec<Step>> {
         // Reads usually return the latest value, so that some long histories are linearizable.
         let back = prop_oneof![20 => Just(0_u8), 4 => 1..3_u8, 1 => 0..10_u8];
-        proptest::collection::vec((0..3_usize, 0..16_u8, back, any::<bool>()), 0..max)
+        proptest::collection::vec((0..3_usize, 0..16_u8, back), 0..max)
     }
 
-    fn is_linearizable(text: &[u8]) -> bool {
-        let registers = registers_from_jsonl(text).expect("the history is valid");
-        let graph = Graph::new(&registers);
-        let zones = || zones_by_key(&registers, &graph.nodes, &graph.impossible);
-        // The pass leaves a read that ends exactly when its write begins to the full models.
-        let touches = |node: u32| {
-            let read = graph.op(node);
-            let version = graph.nodes[node as usize].version;
-            read.is_read() && version < UNKNOWN && graph.op(version).invoked >= read.completed
-        };
-        let touches = (0..graph.nodes.len() as u32).any(touches);
-        graph.impossible.is_empty() && !touches && zones().iter().all(|zones| zones.is_strictly_atomic())
+    fn is_linearizable(events: &[Event]) -> bool {
+        let history = History::of_run(&RunHistory::from_events(events.to_vec()).unwrap());
+        let registers = history.registers().unwrap();
+        let graph = Graph::new(registers);
+        let zones = || zones_by_key(registers, &graph.nodes, &graph.impossible);
+        graph.impossible.is_empty() && zones().iter().all(|zones| zones.is_strictly_atomic())
     }
 
     /// Builds a linearizable history in which clients take turns writing and reading one register.
@@ -462,12 +449,23 @@ mod tests {
                     value = asked.or(value);
                 }
                 let returned = if kind == EventType::Ok { value } else { asked };
-                let time = events.len() as u64 * 10;
+                let time = events.len() as u64;
                 let process = ProcessId(operation % 5);
                 let key = "x".to_owned();
                 let node = None;
                 let error = None;
-                events.push(Event { index: 0, time, kind, process, f, key, value: returned, items: None, node, error });
+                events.push(Event {
+                    index: time,
+                    time,
+                    kind,
+                    process,
+                    f,
+                    key,
+                    value: returned,
+                    items: None,
+                    node,
+                    error,
+                });
             }
         }
         events
@@ -478,32 +476,16 @@ mod tests {
 
         #[test]
         fn single_pass_agrees_with_the_in_memory_check(steps in steps(60), late in 1..4_u64, versions_min in 1..4_usize) {
-            let text = text(history(&steps));
-            let summary = pass(&mut Lines(text.as_slice()), true, PassSettings { late_events: late, versions_min, ..PassSettings::default() }).unwrap();
-            prop_assert_eq!(summary.linearizability == Linearizability::Linearizable, is_linearizable(&text), "{:?}\n{}", summary.linearizability, String::from_utf8_lossy(&text));
-        }
-
-        #[test]
-        fn reordered_events_give_the_same_result_or_unknown(steps in steps(60), swaps in proptest::collection::vec(0..60_usize, 0..8)) {
             let mut events = history(&steps);
-            for at in swaps {
-                if at + 1 < events.len() && events[at].process != events[at + 1].process {
-                    events.swap(at, at + 1);
-                }
-            }
-            let text = text(events);
-            let summary = pass(&mut Lines(text.as_slice()), true, PassSettings { late_events: 3, versions_min: 1, ..PassSettings::default() }).unwrap();
-            match summary.linearizability {
-                Linearizability::Unknown(_) => {}
-                linearizability => prop_assert_eq!(linearizability == Linearizability::Linearizable, is_linearizable(&text), "{:?}\n{}", linearizability, String::from_utf8_lossy(&text)),
-            }
+            let summary = pass(&mut events, true, PassSettings { block_events: late, versions_min, ..PassSettings::default() }).unwrap();
+            prop_assert_eq!(summary.linearizability == Linearizability::Linearizable, is_linearizable(&events), "{:?}\n{:#?}", summary.linearizability, events);
         }
     }
 
     #[test]
     fn memory_does_not_grow_with_the_history() {
         let peak = |operations| {
-            let summary = pass(&mut Lines(text(atomic(operations)).as_slice()), true, PassSettings::default()).unwrap();
+            let summary = pass(&mut atomic(operations), true, PassSettings::default()).unwrap();
             assert_eq!(summary.linearizability, Linearizability::Linearizable);
             summary.versions_max
         };
@@ -513,33 +495,12 @@ mod tests {
     }
 
     #[test]
-    fn an_event_that_is_too_late_is_refused() {
-        let mut events = atomic(100);
-        // The process has been idle since before this time, so the history stays valid.
-        events[100].time = events[93].time;
-        let linearizability = |late_events| {
-            pass(
-                &mut Lines(text(events.clone()).as_slice()),
-                false,
-                PassSettings { late_events, versions_min: 1, ..PassSettings::default() },
-            )
-            .unwrap()
-            .linearizability
-        };
-        assert!(
-            matches!(linearizability(2), Linearizability::Unknown(why) if why == "Event 100 is recorded more than 2 events after later ones.")
-        );
-        assert_eq!(linearizability(16), Linearizability::Linearizable);
-    }
-
-    #[test]
     fn read_of_a_pruned_version_is_detected() {
         let mut events = atomic(20_000);
         let read = events.len() - 1;
         assert_eq!((events[read].f, events[read].kind), (Function::Read, EventType::Ok));
         events[read].value = Some(2);
-        let linearizability =
-            pass(&mut Lines(text(events).as_slice()), false, PassSettings::default()).unwrap().linearizability;
+        let linearizability = pass(&mut events, false, PassSettings::default()).unwrap().linearizability;
         assert_eq!(linearizability, Linearizability::Conflict { key: 0, values: vec![Some(2)] });
     }
 }

@@ -1,21 +1,17 @@
 //! Connects the isolation levels to the *registry*, the list of all models that a user can select
 //! by name.
 //!
-//! Each level, such as `serializable`, gets one entry. The entry takes the transactions from a
-//! *case*, which is the input of a check. It runs the check of its level, and converts the result
-//! to the `Verdict` type that all models return. The check itself is in `isolation`.
-
-use std::borrow::Cow;
+//! Each level, such as `serializable`, gets one entry. The entry runs the check of its level, and
+//! converts the result to the `Verdict` type that all models return. The check itself is in `isolation`.
 
 use super::finding::edge_sentence;
-use super::from_recording::is_transaction;
 use super::isolation::check::LevelChecker;
 use super::isolation::exemptions::{ExemptedVerdict, check_with_exemptions};
 use super::level::Level;
-use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, OrderOfWrites, Properties};
-use crate::history::recording::Recording;
+use crate::history::History;
 use crate::history::transactions::TransactionHistory;
+use crate::history::transactions::converter::is_transaction;
 use crate::util::text::counted;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
@@ -38,48 +34,32 @@ pub(crate) const fn checker<const LEVEL: usize>() -> Checker {
                 || matches!(level, Level::SessionSerializable | Level::SessionSnapshotIsolation),
             ..Properties::SAFETY
         },
-        check: |case, options| check(Level::ALL[LEVEL], case, options),
+        check: |history, context| check(Level::ALL[LEVEL], history, context.options),
     }
 }
 
-/// Returns the transactions of a case, or the reason why it has none. If the case has only an
-/// imported history (a *recording*), this function converts it.
-pub(crate) fn transactions(case: &Case) -> Result<Cow<'_, TransactionHistory>, Inconclusive> {
-    let no_transactions = || Inconclusive::new(Reason::NotApplicable, "The history has no transactions.");
-    match (&case.transactions, &case.recording) {
-        (Some(history), _) => Ok(Cow::Borrowed(history)),
-        (None, Some(recording)) => match TransactionHistory::from_recording(recording) {
-            Ok(Some(history)) => Ok(Cow::Owned(history)),
-            Ok(None) => Err(no_transactions()),
-            Err(error) => Err(Inconclusive::new(Reason::Malformed, format!("{error}."))),
-        },
-        (None, None) => Err(no_transactions()),
+/// Returns the transactions of a history, or the reason why it has none.
+pub(crate) fn transactions<'h>(history: &'h History<'_>) -> Result<&'h TransactionHistory, Inconclusive> {
+    match history.transactions() {
+        Ok(Some(transactions)) => Ok(transactions),
+        Ok(None) => Err(Inconclusive::new(Reason::NotApplicable, "The history has no transactions.")),
+        Err(error) => Err(Inconclusive::new(Reason::Malformed, format!("{error}."))),
     }
 }
 
-/// Returns true if the case contains transactions, even malformed ones.
-pub(crate) fn has_transactions(case: &Case) -> bool {
-    let has_any = |recording: &Recording| {
-        recording.operations().map_or(true, |operations| operations.all.iter().any(is_transaction))
-    };
-    case.transactions.is_some() || case.recording.as_ref().is_some_and(has_any)
+/// Returns true if the history contains transactions, even malformed ones.
+pub(crate) fn has_transactions(history: &History<'_>) -> bool {
+    history.has_only_transactions()
+        || history.source.pairing_error.is_some()
+        || history.operations().any(|operation| is_transaction(&operation))
 }
 
-fn check(level: Level, case: &Case, options: &CheckOptions) -> Verdict {
-    check_transactions(level, transactions(case).as_deref(), options)
-}
-
-/// Checks the result of [`transactions`] against one level, and builds the verdict with its
-/// evidence, assumptions and explanation.
-pub(crate) fn check_transactions(
-    level: Level,
-    history: Result<&TransactionHistory, &Inconclusive>,
-    options: &CheckOptions,
-) -> Verdict {
+/// Checks one level, and builds the verdict with its evidence, assumptions and explanation.
+fn check(level: Level, history: &History<'_>, options: &CheckOptions) -> Verdict {
     let mut verdict = Verdict::new(level.name());
-    let history = match history {
+    let history = match transactions(history) {
         Ok(history) => history,
-        Err(why) => return verdict.inconclusive(why.clone()),
+        Err(why) => return verdict.inconclusive(why),
     };
     // The import skipped an operation that may have affected the data, so no result is reliable.
     if let Some(skipped) = &history.skipped {

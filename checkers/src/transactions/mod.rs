@@ -32,13 +32,14 @@ mod analysis;
 mod budget;
 pub(crate) mod checker;
 pub(crate) mod finding;
-pub(crate) mod from_recording;
 mod graph;
 pub(crate) mod inference;
 pub(crate) mod isolation;
 pub(crate) mod level;
 pub(crate) mod serial_order;
+pub(crate) mod vocabulary;
 
+pub use crate::history::transactions::TransactionsError;
 pub use crate::history::transactions::{
     MicroOp, Transaction, TransactionHistory, TransactionHistoryBuilder, TransactionId, Value, notation,
 };
@@ -47,5 +48,4 @@ pub use crate::verdict::anomaly::{Anomaly, Scope};
 pub use crate::verdict::options::TransactionOptions;
 pub use analysis::{Analysis, analyse};
 pub use finding::{Finding, FindingEdge, LevelVerdict};
-pub use from_recording::TransactionsError;
 pub use level::Level;

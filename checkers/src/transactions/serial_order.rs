@@ -15,7 +15,7 @@ use super::isolation::check::LevelChecker;
 use super::isolation::duplicate_writes::{self, Searched};
 use super::isolation::search::Outcome::Order;
 use super::level::{Cycles, Level};
-use crate::checker::case::Case;
+use crate::history::History;
 use crate::history::event::{OpIndex, Outcome};
 use crate::history::transactions::{MicroOp, TransactionHistory, TransactionId, Value};
 use crate::verdict::anomaly::Scope;
@@ -28,18 +28,18 @@ pub(crate) fn is_serial(level: Level) -> bool {
 
 /// Returns a serial order that satisfies the level, or `None` if there is none or the budget runs
 /// out.
-pub(crate) fn order(case: &Case, level: Level, options: &CheckOptions) -> Option<Vec<OpIndex>> {
-    let history = transactions(case).ok()?;
-    let level_checker = LevelChecker::new(&history, &options.transactions);
+pub(crate) fn order(history: &History<'_>, level: Level, options: &CheckOptions) -> Option<Vec<OpIndex>> {
+    let history = transactions(history).ok()?;
+    let level_checker = LevelChecker::new(history, &options.transactions);
     let order = if level_checker.observed.ambiguous.is_some() {
-        let Searched::Order(order) = duplicate_writes::order(&history, level.scope(), options) else { return None };
+        let Searched::Order(order) = duplicate_writes::order(history, level.scope(), options) else { return None };
         order
     } else {
         let Order(order) = level_checker.serial(level.scope(), options).run(options) else { return None };
         order
     };
     let index = |id: &u32| history.transaction(TransactionId(*id)).index;
-    is_valid_order(&history, &order, level.scope()).then(|| order.iter().map(index).collect())
+    is_valid_order(history, &order, level.scope()).then(|| order.iter().map(index).collect())
 }
 
 /// Executes the transactions in order. Returns true if every read matches and the order respects

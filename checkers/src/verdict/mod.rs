@@ -3,6 +3,7 @@
 pub(crate) mod allowed_anomalies;
 pub(crate) mod anomaly;
 pub(crate) mod budget;
+pub(crate) mod combine;
 pub(crate) mod edge;
 pub(crate) mod options;
 pub(crate) mod reason;
@@ -16,9 +17,6 @@ use serde::{Deserialize, Serialize};
 use crate::history::event::OpIndex;
 use options::CheckOptions;
 use reason::{Inconclusive, Reason};
-
-/// The suffixes of evidence names that are merged by taking the maximum instead of the sum.
-const MAXIMUM_SUFFIXES: [&str; 2] = ["_ms", "_max"];
 
 /// The three-valued result of a check. Missing evidence never counts as a pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -173,17 +171,6 @@ impl Verdict {
     /// Completes the verdict as unknown.
     pub(crate) fn inconclusive(self, why: Inconclusive) -> Verdict {
         self.unknown(why.reason, why.message)
-    }
-
-    /// Adds the evidence of another part of the history, without the reason that its verdict may
-    /// have.
-    pub(crate) fn add_evidence(&mut self, mut part: BTreeMap<String, f64>) {
-        forget_reason(&mut part);
-        for (name, number) in part {
-            let is_maximum = MAXIMUM_SUFFIXES.iter().any(|end| name.ends_with(end));
-            let sum = self.evidence.entry(name).or_default();
-            *sum = if is_maximum { sum.max(number) } else { *sum + number };
-        }
     }
 }
 

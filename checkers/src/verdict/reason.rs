@@ -109,3 +109,8 @@ impl Inconclusive {
         Inconclusive { reason, message: message.into() }
     }
 }
+
+/// Returns the result of a model that needs the real-time order of a history that has none.
+pub(crate) fn no_real_time() -> Inconclusive {
+    Inconclusive::new(Reason::NoRealTime, "The history has no real-time order, which this model requires.")
+}

@@ -5,6 +5,7 @@
 //! `->`, the operation succeeds and repeats its argument. The results `fail`, `fail VALUE` and
 //! `info` set the outcome.
 
+use hearsay_checkers::History;
 use hearsay_checkers::Judgement::{self, Holds, Unknown, Violated};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::transactions::{Level, TransactionHistory, analyse};
@@ -155,7 +156,7 @@ fn an_unknown_function_prevents_every_verdict_that_it_could_change() {
 #[test]
 fn converted_transactions_remember_a_skipped_operation() {
     let recording = case("txn [[:w 1 1]]; txn [[:r 1 nil]] -> [[:r 1 1]]; foo").recording.unwrap();
-    let history = TransactionHistory::from_recording(&recording).unwrap().unwrap();
+    let history = TransactionHistory::of(&History::of(&recording)).unwrap().unwrap();
     assert_eq!(analyse(&history, &CheckOptions::default()).level(Level::Serializable).judgement, Unknown);
     assert_eq!(verdict(&Case { transactions: Some(history), ..Case::default() }, "serializable").judgement, Unknown);
 }

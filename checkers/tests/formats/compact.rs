@@ -7,7 +7,7 @@ use std::io::Read;
 
 use hearsay_checkers::export::{ExportFormat, write_recording};
 use hearsay_checkers::import::Settings;
-use hearsay_checkers::stream::{CompactCheck, check_compact};
+use hearsay_checkers::stream::{CompactCheck, Reader, Request, Route, Routed, check_compact};
 use hearsay_checkers::{
     Case, CheckOptions, Judgement, NilReads, applicable, implies, judge, linearizations, models_for, strongest,
 };
@@ -228,9 +228,41 @@ fn compare(checked: &CompactCheck, file: &[u8], settings: &Settings, models: &[S
     assert_eq!(checked.linearizations(model, options), linearizations(&case, model, options));
 }
 
+/// Reads a file under a memory limit that favors a compact history, and returns that history.
+fn compact_history(file: &[u8], settings: &Settings) -> Option<Routed> {
+    let mut settings = settings.clone();
+    settings.memory_bytes_max = 15 * file.len() as u64;
+    let reader = Reader::new(&settings).file("", file.len() as u64, || file);
+    let routed = reader.check_or_load(&Request::default(), &CheckOptions::default).ok()?;
+    (routed.route == Route::Compact && routed.checked.is_none()).then_some(routed)
+}
+
+/// Compares a compact form with all records. Returns whether it has a violation, or `None` if the file has no such form.
+type Comparison = fn(&[u8], &Settings, &[String], &CheckOptions) -> Option<bool>;
+
+fn by_collector(file: &[u8], settings: &Settings, models: &[String], options: &CheckOptions) -> Option<bool> {
+    let checked = compact(file, settings, models, options)?;
+    compare(&checked, file, settings, models, options);
+    Some(checked.verdicts.iter().any(|verdict| verdict.judgement == Judgement::Violated))
+}
+
+fn by_history(file: &[u8], settings: &Settings, models: &[String], options: &CheckOptions) -> Option<bool> {
+    let routed = compact_history(file, settings)?;
+    let recording = settings.read(&mut [("", &mut &*file)]).recording.unwrap();
+    assert_eq!(routed.notes, [recording.notes.clone(), recording.operations().unwrap().notes].concat());
+    let records = Case { recording: Some(recording), ..Case::default() };
+    let defaults = models_for(&records, options);
+    assert_eq!(models_for(&routed.case, options), defaults);
+
+    let models: Vec<&str> = if models.is_empty() { defaults } else { models.iter().map(String::as_str).collect() };
+    let verdicts = judge(&routed.case, &models, options).unwrap();
+    assert_eq!(verdicts, judge(&records, &models, options).unwrap());
+    Some(verdicts.iter().any(|verdict| verdict.judgement == Judgement::Violated))
+}
+
 /// Compares the two checks on edited copies of a history. `names` are models to request. Returns
 /// how many compact checks found a violation.
-fn compare_edited(history: &str, names: &[&str]) -> u64 {
+fn compare_edited(history: &str, names: &[&str], comparison: Comparison) -> u64 {
     let seeds = soak::seeds(500);
     let mut results = 0;
     let mut violations = 0;
@@ -255,12 +287,11 @@ fn compare_edited(history: &str, names: &[&str]) -> u64 {
             5..=7 => models.push(editor.pick(names).to_owned()),
             _ => {}
         }
-        let Some(checked) = compact(&file, &settings, &models, &options) else { continue };
         // The test harness shows this output only if the test fails.
         println!("seed {seed}");
-        compare(&checked, &file, &settings, &models, &options);
+        let Some(is_violated) = comparison(&file, &settings, &models, &options) else { continue };
         results += 1;
-        violations += u64::from(checked.verdicts.iter().any(|verdict| verdict.judgement == Judgement::Violated));
+        violations += u64::from(is_violated);
     }
     assert!(results > seeds / 4 && results < seeds, "{results} of {seeds} histories had a compact result");
     violations
@@ -282,27 +313,36 @@ fn lists(transactions: usize) -> String {
 
 #[test]
 fn transactions_get_the_same_result() {
-    assert!(compare_edited(&lists(OPERATIONS), &["serializable", "list-append", "read-committed", "set"]) > 0);
+    assert!(
+        compare_edited(&lists(OPERATIONS), &["serializable", "list-append", "read-committed", "set"], by_collector) > 0
+    );
 }
 
 #[test]
 fn sets_get_the_same_result() {
-    assert!(compare_edited(&generated(workloads::write_set), &["set", "set-full", "counter"]) > 0);
+    assert!(compare_edited(&generated(workloads::write_set), &["set", "set-full", "counter"], by_collector) > 0);
 }
 
 #[test]
 fn logs_get_the_same_result() {
-    assert!(compare_edited(&generated(workloads::write_log), &["log", "serializable"]) > 0);
+    assert!(compare_edited(&generated(workloads::write_log), &["log", "serializable"], by_collector) > 0);
 }
 
 #[test]
-fn registers_get_the_same_result_only_if_they_are_linearizable() {
-    assert_eq!(compare_edited(&generated(workloads::write_registers), &["linearizable", "sequential"]), 0);
+fn registers_get_the_same_result() {
+    assert!(compare_edited(&generated(workloads::write_registers), &["linearizable", "sequential"], by_history) > 0);
 }
 
 #[test]
 fn a_register_without_a_key_gets_the_same_result() {
-    assert_eq!(compare_edited(&writes_and_reads(1..=OPERATIONS / 2), &["linearizable"]), 0);
+    assert!(compare_edited(&writes_and_reads(1..=OPERATIONS / 2), &["linearizable"], by_history) > 0);
+}
+
+#[test]
+fn counters_get_the_same_result() {
+    let step = |total: usize| [("add", "1".to_owned(), "1".to_owned()), ("read", "nil".to_owned(), total.to_string())];
+    let history = sequential((1..=OPERATIONS / 2).flat_map(step));
+    assert!(compare_edited(&history, &["counter", "linearizable", "eventual"], by_history) > 0);
 }
 
 /// Returns a history that writes each value to one register and reads it back.
@@ -349,20 +389,16 @@ fn later_operations_that_change_the_default_models_prevent_a_result() {
 }
 
 #[test]
-fn registers_that_turn_out_to_start_at_zero_prevent_a_result() {
-    let history = |last| writes_and_reads((1..=OPERATIONS).chain([last]));
-    let check = |text: String| compact(text.as_bytes(), &Settings::default(), &[], &CheckOptions::default());
-    assert!(check(history(9_999)).is_some());
-    // The verdict of this history lists the initial value as an assumption.
-    assert!(check(history(0)).is_none());
+fn registers_may_turn_out_to_start_at_zero() {
+    let history = writes_and_reads((1..=OPERATIONS).chain([0]));
+    assert_eq!(by_history(history.as_bytes(), &Settings::default(), &[], &CheckOptions::default()), Some(false));
 }
 
 #[test]
 fn unix_times_prevent_a_result() {
-    let history = writes_and_reads(1..=3);
-    let check = |text: &str| compact(text.as_bytes(), &Settings::default(), &[], &CheckOptions::default());
+    let history = writes_and_reads(1..=OPERATIONS);
+    let check = |text: &str| compact_history(text.as_bytes(), &Settings::default());
     assert!(check(&history).is_some());
-    // Explanations show such times relative to the earliest one.
     assert!(check(&history.replace(":time 1,", ":time 1715000000000000000,")).is_none());
 }
 
@@ -374,11 +410,7 @@ fn a_late_text_value_is_not_confused_with_an_integer() {
     // The second text would get the number 1.
     let history = start + &sequential([("write", "\"b\"".to_owned(), "nil".to_owned())]) + &sequential(end);
     let settings = Settings::default();
-    assert!(compact(history.as_bytes(), &settings, &[], &CheckOptions::default()).is_none());
-    let case =
-        Case { recording: settings.read(&mut [("", &mut history.as_bytes())]).recording.ok(), ..Case::default() };
-    let verdicts = strongest(&case, &CheckOptions::default()).verdicts();
-    assert_eq!(verdicts[0].judgement, Judgement::Violated, "{verdicts:?}");
+    assert_eq!(by_history(history.as_bytes(), &settings, &[], &CheckOptions::default()), Some(true));
 }
 
 #[test]

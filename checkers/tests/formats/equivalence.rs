@@ -4,10 +4,10 @@
 
 use hearsay_checkers::export::{ExportFormat, write_recording};
 use hearsay_checkers::import::{Format, ImportOptions, read_recording};
-use hearsay_checkers::stream::{ForeignFile, can_judge, judge_records};
+use hearsay_checkers::stream::can_judge;
 use hearsay_checkers::{
-    Budget, Case, CheckOptions, Event, EventType, Function, History, Judgement, ProcessId, Reason, Verdict, checkers,
-    judge,
+    Budget, Case, CheckOptions, Event, EventType, Function, Judgement, ProcessId, Reason, RunHistory, Verdict,
+    checkers, judge,
 };
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
@@ -106,7 +106,7 @@ fn verdicts_do_not_depend_on_the_form() {
         for event in &events {
             event.write_json_line(&mut lines);
         }
-        let native = Case { history: History::from_events(events).unwrap(), ..Case::default() };
+        let native = Case { history: RunHistory::from_events(events).unwrap(), ..Case::default() };
         let expected = judge(&native, &models, &CheckOptions::default()).unwrap();
         for (verdict, counts) in expected.iter().zip(&mut *counts.borrow_mut()) {
             counts[verdict.judgement as usize] += 1;
@@ -133,8 +133,7 @@ fn verdicts_do_not_depend_on_the_form() {
                 let budget = Budget { memory_bytes_max, ..Budget::default() };
                 let options = CheckOptions { budget, ..CheckOptions::default() };
                 let import = ImportOptions { format: None, keyed };
-                let file = ForeignFile { open: || Ok(text.as_slice()), import, bytes: text.len() as u64 };
-                let streamed = judge_records(file, &models, &options).unwrap();
+                let streamed = crate::support::files::stream(&text, import, &models, &options).unwrap();
                 prop_assert_eq!(streamed.format, format);
                 for (streamed, in_memory) in streamed.judged.verdicts.iter().zip(&in_memory) {
                     let both = [streamed.judgement, in_memory.judgement];

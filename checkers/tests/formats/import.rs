@@ -4,6 +4,7 @@
 use std::io::Read;
 use std::path::PathBuf;
 
+use hearsay_checkers::History;
 use hearsay_checkers::export::{ExportFormat, write_recording};
 use hearsay_checkers::import::{Format, ImportOptions, read_recording, read_transactions, stream_records};
 use hearsay_checkers::record::{Datum, Process, Recording};
@@ -573,7 +574,8 @@ fn direct_transaction_import_matches_the_records() {
     for (text, name) in [(plume, "plume"), (awdit, "awdit"), (dbcop, "dbcop"), ("w(1,2,0,0)\nw(1,3", "plume")] {
         let format = Format::find(name);
         let recording = read_recording(text.as_bytes(), &ImportOptions { format, keyed: None }).unwrap();
-        let expected = TransactionHistory::from_recording(&recording).unwrap();
+        let mut expected = TransactionHistory::of(&History::of(&recording)).unwrap();
+        expected.as_mut().unwrap().notes = recording.notes;
         let read = read_transactions(text.as_bytes(), format).unwrap();
         assert_eq!(read.map(|(format, history)| (Some(format), Some(history))), Some((format, expected)), "{name}");
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use hearsay_checkers::transactions::Level;
 use hearsay_checkers::{
-    Event, EventType, Function, History, OpIndex, Outcome, ProcessId, checkers, dsl, find, judge, read_jsonl,
+    Event, EventType, Function, OpIndex, Outcome, ProcessId, RunHistory, checkers, dsl, find, judge, read_jsonl,
 };
 
 const GOOD: &str = r#"{"index":0,"time":1000,"type":"invoke","process":3,"f":"write","key":"k1","value":7,"node":"n2"}
@@ -167,7 +167,7 @@ fn events_alone_are_checked_too() {
         node: None,
         error: None,
     };
-    let error = History::from_events(vec![event]).unwrap_err();
+    let error = RunHistory::from_events(vec![event]).unwrap_err();
     assert_eq!(error.to_string(), "event 0: process 1 completes (ok) a read that it never invoked");
 }
 

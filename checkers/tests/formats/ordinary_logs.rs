@@ -86,6 +86,10 @@ proptest! {
         if steps.len() < 30 {
             reading.assume("contents.pod", &["ignored"]).unwrap();
         }
+        // A field that never changes could name the only session.
+        if steps.len() <= 10 {
+            reading.assume("contents.phase", &["ignored"]).unwrap();
+        }
         prop_assume!(rows.iter().any(|row| row.contains("read") && !row.contains(",,")));
 
         for model in ["linearizable", "read-your-writes", "monotonic-reads"] {

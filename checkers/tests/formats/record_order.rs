@@ -3,7 +3,6 @@
 use hearsay_checkers::export::{ExportFormat, write_recording};
 use hearsay_checkers::import::{Format, ImportOptions, read_recording};
 use hearsay_checkers::record::{Datum, Known, Process, Record, Recording};
-use hearsay_checkers::stream::{ForeignFile, judge_records};
 use hearsay_checkers::{Case, CheckOptions, EventType, Judgement, Verdict, dsl, judge, read_jsonl, timeline_svg};
 use proptest::prelude::*;
 
@@ -329,9 +328,13 @@ fn streaming_an_unordered_file_is_unknown() {
     let stale = edn(&(STALE_READER.to_owned() + WRITER));
     let named = edn(&(WRITER.to_owned() + STALE_READER)).replace(":process 0", ":process :a");
     for (text, why) in [(&stale, "Line 3: the records are out of order"), (&named, "Line 1: the process is the name")] {
-        let file =
-            ForeignFile { open: || Ok(text.as_bytes()), import: ImportOptions::default(), bytes: text.len() as u64 };
-        let checked = judge_records(file, &["linearizable"], &CheckOptions::default()).unwrap();
+        let checked = crate::support::files::stream(
+            text.as_bytes(),
+            ImportOptions::default(),
+            &["linearizable"],
+            &CheckOptions::default(),
+        )
+        .unwrap();
         assert!(checked.needs_whole && explanation_of(&checked.judged.verdicts[0]).contains(why), "{checked:#?}");
     }
 }

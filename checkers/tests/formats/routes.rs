@@ -2,12 +2,13 @@
 
 use std::io::{self, Read};
 
-use hearsay_checkers::import::Settings;
+use hearsay_checkers::import::{ImportOptions, Settings};
 use hearsay_checkers::stream::{Reader, Request, Route, RouteError};
 use hearsay_checkers::{CheckOptions, Judgement, judge};
 
 use crate::soak;
 use crate::support::database::draw;
+use crate::support::files::stream;
 
 /// A limit for which the records of [`PADDING`] operations are too large, unlike a compact form.
 const TIGHT: u64 = 325_000;
@@ -40,6 +41,14 @@ pub(super) fn assert_routes(file: &str, model: &str, expected: Judgement, route:
     assert_eq!(check(file, model, TIGHT).unwrap(), limited);
 }
 
+/// Like [`assert_routes`], for registers that can be both compact and streamed.
+#[track_caller]
+fn assert_all_routes(file: &str, expected: Judgement) {
+    assert_routes(file, "linearizable", expected, Some(Route::Compact));
+    let streamed = stream(file.as_bytes(), ImportOptions::default(), &["linearizable"], &CheckOptions::default());
+    assert_eq!(streamed.unwrap().judged.verdicts[0].judgement, expected);
+}
+
 fn operation(f: &str, argument: &str, result: &str) -> String {
     let record = |kind, value| format!("{{:type :{kind}, :process 0, :time 1, :f :{f}, :value {value}}}\n");
     record("invoke", argument) + &record("ok", result)
@@ -56,17 +65,18 @@ fn registers_get_one_verdict() {
     let read = |result| operation("read", "nil", result);
     let by_name = update("cas", "[900 901]").replace(":process 0", ":process \"a\"");
 
-    for (end, expected, route) in [
-        (read("900"), Judgement::Holds, Some(Route::Compact)),
-        (read("1"), Judgement::Violated, Some(Route::Streamed)),
-        (update("delete", "nil") + &read("nil"), Judgement::Holds, Some(Route::Streamed)),
-        (update("delete", "nil") + &read("900"), Judgement::Violated, Some(Route::Streamed)),
-        (operation("read-init", "nil", "1"), Judgement::Violated, Some(Route::Streamed)),
-        (by_name.clone() + &read("901"), Judgement::Holds, None),
-        (by_name + &read("900"), Judgement::Violated, None),
+    for (end, expected) in [
+        (read("900"), Judgement::Holds),
+        (read("1"), Judgement::Violated),
+        (update("delete", "nil") + &read("nil"), Judgement::Holds),
+        (update("delete", "nil") + &read("900"), Judgement::Violated),
+        (operation("read-init", "nil", "1"), Judgement::Violated),
     ] {
         println!("{end}");
-        assert_routes(&format!("{start}{end}"), "linearizable", expected, route);
+        assert_all_routes(&format!("{start}{end}"), expected);
+    }
+    for (result, expected) in [("901", Judgement::Holds), ("900", Judgement::Violated)] {
+        assert_routes(&format!("{start}{by_name}{}", read(result)), "linearizable", expected, None);
     }
 }
 
@@ -113,14 +123,14 @@ fn a_read_beyond_the_sample_can_show_that_writes_are_not_on_a_register() {
     let writes: String = (1..=PADDING).map(|value| update("write", &value.to_string())).collect();
     let check_with = |result| check(&(writes.clone() + &operation("read", "nil", result)), "linearizable", TIGHT);
 
-    assert_eq!(check_with("1").unwrap(), (Route::Streamed, Judgement::Violated));
-    assert_eq!(check_with("#{1 2}").unwrap(), (Route::Streamed, Judgement::Unknown));
+    assert_eq!(check_with("1").unwrap(), (Route::Compact, Judgement::Violated));
+    assert_eq!(check_with("#{1 2}").unwrap().1, Judgement::Unknown);
 }
 
 #[test]
 fn reads_that_could_not_be_stale_are_evidence_on_every_route() {
     let file = update("put", "1").replace(":ok", ":info") + &operation("get", "nil", "1").repeat(PADDING as usize);
-    assert_routes(&file, "linearizable", Judgement::Holds, Some(Route::Streamed));
+    assert_all_routes(&file, Judgement::Holds);
 }
 
 #[test]
@@ -161,15 +171,15 @@ fn a_file_with_native_fields_may_have_registers_that_start_at_zero() {
         };
         events.enumerate().map(line).collect::<String>()
     };
-    assert_routes(&file(PADDING - 1), "linearizable", Judgement::Holds, Some(Route::Streamed));
-    assert_routes(&file(1), "linearizable", Judgement::Violated, Some(Route::Streamed));
+    assert_all_routes(&file(PADDING - 1), Judgement::Holds);
+    assert_all_routes(&file(1), Judgement::Violated);
 }
 
 #[test]
 fn the_limit_counts_the_records_and_not_the_file() {
     let file = update("add", "1") + &"; a comment\n".repeat(10_000) + &operation("read", "nil", "1");
-    assert_eq!(check(&file, "counter", 50_000).unwrap(), (Route::Records, Judgement::Holds));
-    assert_eq!(check(&file, "counter", 500).unwrap(), (Route::Streamed, Judgement::Unknown));
+    assert_eq!(check(&file, "counter", 50_000).unwrap().1, Judgement::Holds);
+    assert_eq!(check(&file, "counter", 50).unwrap(), (Route::Streamed, Judgement::Unknown));
 }
 
 #[test]

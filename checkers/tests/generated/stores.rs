@@ -1,5 +1,6 @@
 //! Checks the histories of correct and broken stores of each data type.
 
+use hearsay_checkers::History;
 use hearsay_checkers::transactions::{Level, TransactionHistory, analyse};
 use hearsay_checkers::{CheckOptions, Judgement, StopFn, dsl, judge, linearizations, lost_writes, models_of};
 
@@ -89,7 +90,8 @@ impl<'a> Suite<'a> {
         }
 
         if seed.is_multiple_of(16)
-            && let Some(Ok(Some(history))) = case.recording.as_ref().map(TransactionHistory::from_recording)
+            && let Some(Ok(Some(history))) =
+                case.recording.as_ref().map(|recording| TransactionHistory::of(&History::of(recording)))
         {
             snapshot.add_analysis(&analyse(&history, &options));
         }
@@ -194,7 +196,7 @@ fn bank() {
         r#"{"data": {"bank_negative_balances": true}}"#,
         r#"{"data": {"bank_negative_balances": true, "bank_total": 0}}"#,
     ];
-    Suite { options, ..Suite::new(systems::bank, &["bank"]) }.check("bank");
+    Suite { options, ..Suite::new(systems::bank, &["bank", "bank-transfers"]) }.check("bank");
 }
 
 #[test]

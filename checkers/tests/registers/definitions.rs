@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use crate::support::clients::{self, Clients, SINGLE, text};
 use hearsay_checkers::{
-    Case, CheckOptions, EventType, FinalEntry, FinalState, Function, History, Judgement, Operation, Outcome, judge,
+    Case, CheckOptions, EventType, FinalEntry, FinalState, Function, Judgement, Operation, Outcome, RunHistory, judge,
 };
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
@@ -59,14 +59,14 @@ fn had_begun(change: &Operation, read: &Operation) -> bool {
     change.invoked <= read.completed.unwrap() && !(change.process == read.process && change.index > read.index)
 }
 
-fn changes(history: &History) -> Vec<&Operation> {
+fn changes(history: &RunHistory) -> Vec<&Operation> {
     let operations = history.operations.iter();
     operations.filter(|op| op.f != Function::Read && op.outcome != Outcome::Fail).collect()
 }
 
 /// Decides linearizability by trying every order (Wing and Gong), with memoization of dead ends. An
 /// indeterminate operation takes effect after its invocation or never.
-fn is_linearizable(history: &History) -> bool {
+fn is_linearizable(history: &RunHistory) -> bool {
     fn take_next(
         operations: &[&Operation],
         done: u32,
@@ -116,7 +116,7 @@ fn real_times(model: &str) -> &'static [bool] {
 }
 
 /// Returns true if some version order satisfies the model's definition.
-fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
+fn model_holds(model: &str, history: &RunHistory, real_time: bool) -> bool {
     if model == "linearizable" {
         return is_linearizable(history);
     }
@@ -174,7 +174,7 @@ fn model_holds(model: &str, history: &History, real_time: bool) -> bool {
 }
 
 /// Returns true if some valid order of the changes leaves the value `held`.
-fn can_end_with(history: &History, held: Option<u64>, real_time: bool) -> bool {
+fn can_end_with(history: &RunHistory, held: Option<u64>, real_time: bool) -> bool {
     let all = changes(history);
     let (certain, maybe): (Vec<&Operation>, Vec<&Operation>) =
         all.into_iter().partition(|op| op.outcome == Outcome::Ok);
@@ -231,7 +231,7 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
 
 /// Builds a single-key history. Without `deletes`, deletes become reads. A read returns null, an
 /// earlier value or the next value, which may never be written.
-fn history(steps: &[Step], deletes: bool) -> History {
+fn history(steps: &[Step], deletes: bool) -> RunHistory {
     let mut clients = Clients::new(3);
     let mut written = 0_u64;
     let mut changes = 0;
@@ -258,10 +258,10 @@ fn history(steps: &[Step], deletes: bool) -> History {
         };
         clients.take(&clients::Step { client, pause, length, f, key: "k", value, kind });
     }
-    History::from_events(clients.events()).expect("a generated history is well formed")
+    RunHistory::from_events(clients.events()).expect("a generated history is well formed")
 }
 
-fn violation_operations(model: &str, history: &History, real_time: bool) -> Option<Vec<hearsay_checkers::OpIndex>> {
+fn violation_operations(model: &str, history: &RunHistory, real_time: bool) -> Option<Vec<hearsay_checkers::OpIndex>> {
     let case = Case { history: history.clone(), ..Case::default() };
     let options = CheckOptions { real_time_writes: real_time, ..CheckOptions::default() };
     let verdict = judge(&case, &[model], &options).unwrap().remove(0);
@@ -270,7 +270,7 @@ fn violation_operations(model: &str, history: &History, real_time: bool) -> Opti
 }
 
 /// Returns true if the verdict is `unknown` because of ambiguous `null` reads.
-fn is_unsure(model: &str, history: &History, real_time: bool) -> bool {
+fn is_unsure(model: &str, history: &RunHistory, real_time: bool) -> bool {
     let case = Case { history: history.clone(), ..Case::default() };
     let options = CheckOptions { real_time_writes: real_time, ..CheckOptions::default() };
     let verdict = judge(&case, &[model], &options).unwrap().remove(0);
@@ -283,7 +283,7 @@ fn for_histories(
     cases: u32,
     length: usize,
     deletes: bool,
-    mut property: impl FnMut(&History) -> Result<(), TestCaseError>,
+    mut property: impl FnMut(&RunHistory) -> Result<(), TestCaseError>,
 ) {
     let mut runner =
         TestRunner::new(Config { cases: soak::cases(cases), failure_persistence: None, ..Config::default() });
@@ -390,7 +390,7 @@ fn read_your_writes_are_sound_with_deletes() {
 
 /// Builds the history of an atomic register, in which each operation takes effect at the middle of
 /// its interval.
-fn atomic(steps: &[Step], deletes: bool) -> History {
+fn atomic(steps: &[Step], deletes: bool) -> RunHistory {
     let mut history = history(steps, deletes);
     let mut moments: Vec<(u64, usize)> = history
         .operations

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use crate::support::clients::{self, Clients, SINGLE, text};
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::{
-    Case, CheckOptions, Event, EventType, Function, History, Judgement, NilReads, Outcome, Registers, judge,
+    Case, CheckOptions, Event, EventType, Function, Judgement, NilReads, Outcome, RunHistory, judge,
 };
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
@@ -125,7 +125,7 @@ fn events(steps: &[Step], unique: bool) -> Vec<Event> {
     clients.events()
 }
 
-fn ops(history: &History) -> Vec<Op> {
+fn ops(history: &RunHistory) -> Vec<Op> {
     let happened = history.operations.iter().filter(|op| match op.f {
         Function::Read => op.outcome == Outcome::Ok,
         _ => op.outcome != Outcome::Fail,
@@ -147,31 +147,28 @@ fn run<S: Strategy>(cases: u32, strategy: &S, mut property: impl FnMut(S::Value)
     }
 }
 
-/// Asserts that the full and the compact history both get the reference verdict. `seen` counts
+/// Asserts that the history gets the reference verdict. `seen` counts
 /// violated, holding and unknown verdicts.
-fn agree(model: &str, versions: usize, history: &History, seen: &mut [u32; 3]) -> Result<(), TestCaseError> {
+fn agree(model: &str, versions: usize, history: &RunHistory, seen: &mut [u32; 3]) -> Result<(), TestCaseError> {
     let expected = some_order(&ops(history), versions, 0);
-    let compact = Case { registers: Some(Registers::from_history(history)), ..Case::default() };
-    let named = Case { history: history.clone(), ..Case::default() };
-    for case in [named, compact] {
-        let verdict = judge(&case, &[model], &CheckOptions::default()).unwrap().remove(0);
-        let message = format!("{model} {}: {:#?}\n{}", verdict.judgement, verdict.explanation, text(history));
-        match verdict.judgement {
-            Judgement::Holds => prop_assert!(expected, "no order, but {message}"),
-            Judgement::Violated => prop_assert!(!expected, "there is an order, but {message}"),
-            Judgement::Unknown => {
-                let reason = verdict.explanation.join(" ");
-                let no_evidence = ["No operation could have", "none began after", "same moment"];
-                prop_assert!(no_evidence.iter().any(|phrase| reason.contains(phrase)), "{message}");
-                prop_assert!(expected || reason.contains("same moment"), "a violation is unknown: {message}");
-            }
+    let case = Case { history: history.clone(), ..Case::default() };
+    let verdict = judge(&case, &[model], &CheckOptions::default()).unwrap().remove(0);
+    let message = format!("{model} {}: {:#?}\n{}", verdict.judgement, verdict.explanation, text(history));
+    match verdict.judgement {
+        Judgement::Holds => prop_assert!(expected, "no order, but {message}"),
+        Judgement::Violated => prop_assert!(!expected, "there is an order, but {message}"),
+        Judgement::Unknown => {
+            let reason = verdict.explanation.join(" ");
+            let no_evidence = ["No operation could have", "none began after", "same moment"];
+            prop_assert!(no_evidence.iter().any(|phrase| reason.contains(phrase)), "{message}");
+            prop_assert!(expected || reason.contains("same moment"), "a violation is unknown: {message}");
         }
-        seen[match verdict.judgement {
-            Judgement::Violated => 0,
-            Judgement::Holds => 1,
-            Judgement::Unknown => 2,
-        }] += 1;
     }
+    seen[match verdict.judgement {
+        Judgement::Violated => 0,
+        Judgement::Holds => 1,
+        Judgement::Unknown => 2,
+    }] += 1;
     Ok(())
 }
 
@@ -179,7 +176,7 @@ fn agree(model: &str, versions: usize, history: &History, seen: &mut [u32; 3]) -
 fn linearizability_with_repeated_values_matches_reference() {
     let mut seen = [0; 3];
     run(4_000, &(steps(12), any::<bool>()), |(steps, unique)| {
-        agree("linearizable", 1, &History::from_events(events(&steps, unique)).unwrap(), &mut seen)
+        agree("linearizable", 1, &RunHistory::from_events(events(&steps, unique)).unwrap(), &mut seen)
     });
     println!("violated, held, unknown: {seen:?}");
     assert!(soak::is_quick() || seen[0] > 1_000 && seen[1] > 300, "{seen:?}");
@@ -189,7 +186,7 @@ fn linearizability_with_repeated_values_matches_reference() {
 fn two_atomicity_matches_reference() {
     let mut seen = [0; 3];
     run(4_000, &(steps(12), any::<bool>()), |(steps, unique)| {
-        agree("two-atomic", 2, &History::from_events(events(&steps, unique)).unwrap(), &mut seen)
+        agree("two-atomic", 2, &RunHistory::from_events(events(&steps, unique)).unwrap(), &mut seen)
     });
     println!("violated, held, unknown: {seen:?}");
     assert!(soak::is_quick() || seen[0] > 300 && seen[1] > 300, "{seen:?}");

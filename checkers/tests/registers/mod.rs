@@ -3,6 +3,7 @@
 mod conditional_writes;
 mod definitions;
 mod duplicate_writes;
+mod key_order;
 mod semantics;
 mod sessions;
 mod staleness;

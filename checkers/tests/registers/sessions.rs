@@ -4,8 +4,8 @@
 
 use crate::support::clients::{self, Clients, SINGLE, text};
 use hearsay_checkers::{
-    Case, CheckOptions, Event, EventType, Function, History, Judgement, Operation, Outcome, REGISTER_MODELS, Registers,
-    find, judge, registers_from_jsonl,
+    Case, CheckOptions, Event, EventType, Function, Judgement, Operation, Outcome, REGISTER_MODELS, RunHistory, find,
+    judge,
 };
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
@@ -39,7 +39,7 @@ struct Reference<'h> {
 
 impl<'h> Reference<'h> {
     /// Returns `None` if a read returned a value that had not been written.
-    fn new(history: &'h History) -> Option<Reference<'h>> {
+    fn new(history: &'h RunHistory) -> Option<Reference<'h>> {
         let counts = |op: &&Operation| match op.f {
             Function::Read => op.outcome == Outcome::Ok,
             _ => op.outcome != Outcome::Fail,
@@ -266,8 +266,8 @@ fn steps(length: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Step>> {
 
 /// Builds a history of the keys x and y. A read returns null or an earlier value of its key, or
 /// rarely a value that may belong to the other key.
-fn history(steps: &[Step]) -> History {
-    History::from_events(events(steps)).expect("a generated history is well formed")
+fn history(steps: &[Step]) -> RunHistory {
+    RunHistory::from_events(events(steps)).expect("a generated history is well formed")
 }
 
 fn events(steps: &[Step]) -> Vec<Event> {
@@ -299,7 +299,7 @@ fn events(steps: &[Step]) -> Vec<Event> {
 
 /// Builds the history of two atomic registers, in which each operation takes effect at the middle
 /// of its interval.
-fn atomic(steps: &[Step]) -> History {
+fn atomic(steps: &[Step]) -> RunHistory {
     let mut history = history(steps);
     let mut moments: Vec<(u64, usize)> = history
         .operations
@@ -325,7 +325,7 @@ fn atomic(steps: &[Step]) -> History {
 
 /// Simulates one replica per session, to which the writes of other sessions are delivered late but
 /// in FIFO order. The history satisfies PRAM and often nothing stronger.
-fn delivered_in_order(steps: &[Step]) -> History {
+fn delivered_in_order(steps: &[Step]) -> RunHistory {
     // Single-operation sessions would make the reference too slow and would see no delayed writes.
     let steps: Vec<Step> = steps
         .iter()
@@ -387,61 +387,21 @@ fn fifo_replication_satisfies_pram_and_matches_reference() {
     assert!(soak::is_quick() || causal.iter().all(|[violated, held]| *violated > 9 && *held > 9), "{seen:?}");
 }
 
-#[test]
-fn compact_and_full_histories_get_the_same_verdicts() {
-    let mut fast = 0_u32;
-    run(2_000, &(steps(2..22), any::<bool>()), |(steps, is_atomic)| {
-        let events = events(&steps);
-        let mut lines = Vec::new();
-        for event in &events {
-            event.write_json_line(&mut lines);
-        }
-        let mut history = History::from_events(events).unwrap();
-        let mut registers = registers_from_jsonl(lines.as_slice()).unwrap();
-        prop_assert_eq!(&registers.ops, &Registers::from_history(&history).ops);
-
-        if is_atomic {
-            history = atomic(&steps);
-            registers = Registers::from_history(&history);
-        }
-        let named = Case { history, ..Case::default() };
-        let compact = Case { registers: Some(registers), ..Case::default() };
-
-        let models = ["monotonic-reads", "monotonic-quorum-reads", "read-your-writes", "linearizable"];
-        for model in MODELS.into_iter().chain(models) {
-            let verdicts =
-                [&named, &compact].map(|case| judge(case, &[model], &CheckOptions::default()).unwrap().remove(0));
-            prop_assert_eq!(verdicts[0].judgement, verdicts[1].judgement, "{:#?} \n{}", verdicts, text(&named.history));
-            prop_assert_eq!(
-                &verdicts[0].explanation,
-                &verdicts[1].explanation,
-                "{}: \n{}",
-                model,
-                text(&named.history)
-            );
-            prop_assert_eq!(&verdicts[0].evidence, &verdicts[1].evidence, "{}: \n{}", model, text(&named.history));
-            fast += u32::from(verdicts[0].judgement == Judgement::Holds);
-        }
-        Ok(())
-    });
-
-    assert!(soak::is_quick() || fast > 1_600, "many must hold: {fast}");
-}
-fn verdict_of(model: &str, history: &History) -> hearsay_checkers::Verdict {
+fn verdict_of(model: &str, history: &RunHistory) -> hearsay_checkers::Verdict {
     let case = Case { history: history.clone(), ..Case::default() };
     let verdict = judge(&case, &[model], &CheckOptions::default()).unwrap().remove(0);
     assert_eq!(verdict.judgement == Judgement::Violated, verdict.violations > 0, "{verdict:?}");
     verdict
 }
 
-fn model_holds(model: &str, history: &History) -> bool {
+fn model_holds(model: &str, history: &RunHistory) -> bool {
     Reference::new(history)
         .map_or(model == "safe" && safe_without_thin_air(history), |reference| reference.holds(model))
 }
 
 /// Decides the safe model for a history with reads of unwritten values, which are allowed only
 /// during a write.
-fn safe_without_thin_air(history: &History) -> bool {
+fn safe_without_thin_air(history: &RunHistory) -> bool {
     let mut valid_part = history.clone();
     let is_impossible = |op: &Operation| {
         let mut alone = history.clone();
@@ -462,7 +422,7 @@ fn safe_without_thin_air(history: &History) -> bool {
 
 /// Asserts that the checker matches the reference, and that the reads in its explanation are enough
 /// to violate the model.
-fn agree(model: &str, history: &History, seen: &mut [u32; 2]) -> Result<(), TestCaseError> {
+fn agree(model: &str, history: &RunHistory, seen: &mut [u32; 2]) -> Result<(), TestCaseError> {
     let holds = model_holds(model, history);
     let verdict = verdict_of(model, history);
     prop_assert_eq!(
@@ -493,7 +453,7 @@ fn run<S: Strategy>(cases: u32, strategy: &S, mut property: impl FnMut(S::Value)
 
 /// Returns whether the definition holds for some choice of the deletes that the `null` reads observed.
 /// `history` has a write of a unique value for each delete.
-fn holds_with_some_deletes(model: &str, history: &mut History, deletes: &[Operation], nulls: &[usize]) -> bool {
+fn holds_with_some_deletes(model: &str, history: &mut RunHistory, deletes: &[Operation], nulls: &[usize]) -> bool {
     let Some((&null, rest)) = nulls.split_first() else { return model_holds(model, history) };
     let key = history.operations[null].key.clone();
     let mut sources = deletes.iter().filter(|delete| delete.key == key).map(|delete| delete.value).chain([None]);
@@ -548,7 +508,7 @@ fn every_model_agrees_with_its_definition() {
 }
 
 /// Applies a random mutation to a valid history.
-fn mutate(history: &mut History, kind: u8, at: prop::sample::Index, other: prop::sample::Index) {
+fn mutate(history: &mut RunHistory, kind: u8, at: prop::sample::Index, other: prop::sample::Index) {
     let indices_of = |f: Function| -> Vec<usize> {
         let all = history.operations.iter().enumerate();
         all.filter(|(_, op)| op.f == f && op.outcome == Outcome::Ok).map(|(at, _)| at).collect()

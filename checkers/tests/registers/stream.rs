@@ -4,14 +4,15 @@
 use std::fmt::Write as _;
 
 use hearsay_checkers::import::{Format, ImportOptions, read_recording};
-use hearsay_checkers::stream::{ForeignFile, JudgedForeign, OPERATION_BYTES, can_judge, judge_jsonl, judge_records};
+use hearsay_checkers::stream::{JudgeFileError, JudgedFile, JudgedForeign, OPERATION_BYTES, can_judge};
 use hearsay_checkers::{
     Budget, Case, CheckOptions, Event, EventType, FaultWindow, Function, Judgement, ProcessId, Verdict, checkers,
-    judge, read_jsonl, registers_from_jsonl,
+    judge, read_jsonl,
 };
 use proptest::prelude::*;
 
 use crate::soak;
+use crate::support::files::stream;
 
 /// Returns the register models that support streaming, except for staleness.
 fn models() -> Vec<&'static str> {
@@ -20,7 +21,7 @@ fn models() -> Vec<&'static str> {
 
 const KEYS: [&str; 3] = ["x", "y", "z"];
 
-fn text(mut events: Vec<Event>) -> Vec<u8> {
+pub(super) fn text(mut events: Vec<Event>) -> Vec<u8> {
     let mut text = Vec::new();
     for (index, event) in (0..).zip(&mut events) {
         event.index = index;
@@ -32,7 +33,7 @@ fn text(mut events: Vec<Event>) -> Vec<u8> {
 /// Simulates three clients on atomic registers, where each operation takes effect at its
 /// completion. The reads numbered in `stale` return an older value. Each group of `at_once`
 /// consecutive events shares a timestamp.
-fn history(steps: &[(usize, u8)], stale: &[usize], at_once: u64) -> Vec<Event> {
+pub(super) fn history(steps: &[(usize, u8)], stale: &[usize], at_once: u64) -> Vec<Event> {
     let mut open: [Option<(Function, usize, Option<u64>)>; 3] = [None; 3];
     let mut versions: [Vec<Option<u64>>; 3] = Default::default();
     let mut processes = [0, 1, 2];
@@ -76,7 +77,7 @@ fn history(steps: &[(usize, u8)], stale: &[usize], at_once: u64) -> Vec<Event> {
     events
 }
 
-fn steps(max: usize) -> impl Strategy<Value = Vec<(usize, u8)>> {
+pub(super) fn steps(max: usize) -> impl Strategy<Value = Vec<(usize, u8)>> {
     proptest::collection::vec((0..3_usize, 0..32_u8), 0..max)
 }
 
@@ -85,8 +86,12 @@ fn options(memory_bytes_max: u64) -> CheckOptions {
 }
 
 fn in_memory(text: &[u8]) -> Vec<Verdict> {
-    let case = Case { registers: Some(registers_from_jsonl(text).unwrap()), ..Case::default() };
+    let case = Case { recording: Some(read_recording(text, &ImportOptions::default()).unwrap()), ..Case::default() };
     judge(&case, &models(), &CheckOptions::default()).unwrap()
+}
+
+fn check_json(text: &[u8], models: &[&str], options: &CheckOptions) -> Result<JudgedFile, JudgeFileError> {
+    Ok(stream(text, ImportOptions::default(), models, options)?.judged)
 }
 
 proptest! {
@@ -95,7 +100,7 @@ proptest! {
     #[test]
     fn streaming_with_enough_memory_matches_in_memory_verdicts(steps in steps(80), stale in proptest::collection::vec(1..20_usize, 0..2), at_once in 1..6_u64) {
         let text = text(history(&steps, &stale, at_once));
-        let streamed = judge_jsonl(|| Ok(text.as_slice()), &models(), &CheckOptions::default()).unwrap();
+        let streamed = check_json(&text, &models(), &CheckOptions::default()).unwrap();
         for (streamed, expected) in streamed.verdicts.iter().zip(in_memory(&text)) {
             // With tied times, the single pass counts less evidence, because it does not use
             // session order.
@@ -121,7 +126,7 @@ proptest! {
     #[test]
     fn streaming_with_little_memory_matches_or_is_unknown(steps in steps(80), stale in proptest::collection::vec(1..20_usize, 0..2), at_once in 1..6_u64, memory in 0..40_000_u64) {
         let text = text(history(&steps, &stale, at_once));
-        let streamed = judge_jsonl(|| Ok(text.as_slice()), &models(), &options(memory)).unwrap();
+        let streamed = check_json(&text, &models(), &options(memory)).unwrap();
         for (streamed, expected) in streamed.verdicts.iter().zip(in_memory(&text)) {
             let is_fine = streamed.judgement == expected.judgement || streamed.judgement == Judgement::Unknown;
             prop_assert!(is_fine, "{:#?}\n{:#?}\n{}", streamed, expected, String::from_utf8_lossy(&text));
@@ -156,8 +161,7 @@ fn edn(events: &[Event], pairs: bool, strings: bool, zero: bool) -> String {
 }
 
 fn check_edn(text: &str, import: ImportOptions, memory_bytes_max: u64) -> JudgedForeign {
-    let file = ForeignFile { open: || Ok(text.as_bytes()), import, bytes: text.len() as u64 };
-    judge_records(file, &models(), &options(memory_bytes_max)).unwrap()
+    stream(text.as_bytes(), import, &models(), &options(memory_bytes_max)).unwrap()
 }
 
 proptest! {
@@ -210,10 +214,10 @@ fn a_read_of_zero_can_be_the_initial_value_while_zero_is_written() {
         [in_memory[0].judgement, streamed.judgement]
     };
 
-    // Process 2 reads the initial 0, writes 1, and reads the 0 of process 1. One pass cannot confirm that.
+    // Process 2 reads the initial 0, writes 1, and reads the 0 of process 1.
     let correct = "2 invoke read nil; 1 invoke write 0; 2 ok read 0; 2 invoke write 1; 2 ok write 1; \
                    2 invoke read nil; 1 ok write 0; 2 ok read 0";
-    assert_eq!(judgements(correct), [Judgement::Holds, Judgement::Unknown]);
+    assert_eq!(judgements(correct), [Judgement::Holds; 2]);
 
     // A stale read by another process makes the history nonlinearizable, but it is no evidence against this model.
     let stale = format!("{correct}; 1 invoke write 2; 1 ok write 2; 3 invoke read nil; 3 ok read 1");
@@ -283,14 +287,14 @@ fn with_a_stale_read(keys: usize) -> Vec<u8> {
     for operation in 0..3_000_u64 {
         let key = operation as usize / 2 % keys;
         let f = if operation % 2 == 0 { Function::Write } else { Function::Read };
-        let asked = (f == Function::Write).then_some(operation);
+        let asked = (f == Function::Write).then_some(operation + 1);
         for kind in [EventType::Invoke, EventType::Ok] {
             if kind == EventType::Ok && asked.is_some() {
                 last[key] = asked;
             }
             let is_result = f == Function::Read && kind == EventType::Ok;
             let value = if is_result && operation == 1_501 {
-                Some(0)
+                Some(1)
             } else if is_result {
                 last[key]
             } else {
@@ -310,12 +314,12 @@ fn with_a_stale_read(keys: usize) -> Vec<u8> {
 #[test]
 fn violation_is_explained_when_its_key_exceeds_memory() {
     let text = with_a_stale_read(1);
-    let streamed = judge_jsonl(|| Ok(text.as_slice()), &["linearizable", "regular"], &options(100_000)).unwrap();
+    let streamed = check_json(&text, &["linearizable", "regular"], &options(100_000)).unwrap();
     let [linearizable, regular] = streamed.verdicts.as_slice() else { panic!("two verdicts") };
     assert_eq!(linearizable.judgement, Judgement::Violated);
     let explanation = linearizable.explanation.join("\n");
     assert!(
-        explanation.contains("read 0") && explanation.contains("(op 3002)") && explanation.contains("first violation"),
+        explanation.contains("read 1") && explanation.contains("(op 3002)") && explanation.contains("first violation"),
         "{explanation}"
     );
     assert_eq!(linearizable.evidence["operations_judged"], 3_000.0);
@@ -329,9 +333,9 @@ fn violation_is_explained_when_its_key_exceeds_memory() {
 fn keys_are_checked_in_batches_when_memory_is_short() {
     let text = with_a_stale_read(3);
     let models = ["linearizable", "regular", "causal"];
-    let streamed = judge_jsonl(|| Ok(text.as_slice()), &models, &options(1_000 * 700)).unwrap();
-    let unlimited = judge_jsonl(|| Ok(text.as_slice()), &models, &CheckOptions::default()).unwrap();
-    assert_eq!((streamed.passes, unlimited.passes), (4, 2));
+    let streamed = check_json(&text, &models, &options(1_000 * 700)).unwrap();
+    let unlimited = check_json(&text, &models, &CheckOptions::default()).unwrap();
+    assert_eq!((streamed.passes, unlimited.passes), (5, 3));
     for (in_parts, unlimited) in streamed.verdicts.iter().zip(&unlimited.verdicts).take(2) {
         assert_eq!(in_parts, unlimited);
         assert_eq!(in_parts.judgement, Judgement::Violated);
@@ -347,11 +351,11 @@ fn keys_are_checked_in_batches_when_memory_is_short() {
 #[test]
 fn unsupported_models_and_malformed_input_are_reported() {
     let text = with_a_stale_read(1);
-    let streamed = judge_jsonl(|| Ok(text.as_slice()), &["convergence"], &CheckOptions::default()).unwrap();
+    let streamed = check_json(&text, &["convergence"], &CheckOptions::default()).unwrap();
     assert_eq!(streamed.verdicts[0].judgement, Judgement::Unknown);
-    let error = judge_jsonl(|| Ok(&b"{}\n"[..]), &["linearizable"], &CheckOptions::default()).unwrap_err();
+    let error = check_json(b"{\"index\":0,]\n", &["linearizable"], &CheckOptions::default()).unwrap_err();
     assert!(error.to_string().starts_with("line 1, column"), "{error}");
-    assert!(judge_jsonl(|| Ok(text.as_slice()), &["strong"], &CheckOptions::default()).is_err());
+    assert!(check_json(&text, &["strong"], &CheckOptions::default()).is_err());
 }
 
 #[test]
@@ -360,7 +364,7 @@ fn text_values_are_streamed_if_writes_do_not_return_them() {
                 {:index 1, :type :ok, :process 0, :f :write, :value nil}
                 {:index 2, :type :invoke, :process 0, :f :read, :value nil}
                 {:index 3, :type :ok, :process 0, :f :read, :value 7}\n";
-    let file = ForeignFile { open: || Ok(text.as_bytes()), import: ImportOptions::default(), bytes: text.len() as u64 };
-    let streamed = judge_records(file, &["linearizable"], &CheckOptions::default()).unwrap();
+    let streamed =
+        stream(text.as_bytes(), ImportOptions::default(), &["linearizable"], &CheckOptions::default()).unwrap();
     assert_eq!(streamed.judged.verdicts[0].judgement, Judgement::Violated, "{streamed:?}");
 }

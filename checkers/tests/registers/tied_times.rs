@@ -127,3 +127,15 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_process_orders_its_writes_across_a_timeout() {
+    let op = |position, client, value, start, end| Op { position, client, is_read: client == 1, value, start, end };
+    let ops = [
+        op(0, 0, Some(1), 1, Some(3)),
+        op(1, 0, None, 3, None),
+        op(2, 0, None, 3, Some(3)),
+        op(3, 1, Some(1), 5, Some(5)),
+    ];
+    assert_eq!(check(&ops, "staleness", None).evidence["delta_ms"], 2.0);
+}

@@ -6,8 +6,7 @@
 use crate::support::clients::text;
 use hearsay_checkers::search::{Called, Ended, LastVersions, Limits, RegisterCall, linearize};
 use hearsay_checkers::{
-    Budget, Case, CheckOptions, Event, EventType, Function, History, Judgement, Outcome, ProcessId, Registers, StopFn,
-    judge,
+    Budget, Case, CheckOptions, Event, EventType, Function, Judgement, Outcome, ProcessId, RunHistory, StopFn, judge,
 };
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
@@ -51,7 +50,7 @@ fn steps(length: usize) -> impl Strategy<Value = Vec<Step>> {
 
 /// Builds a single-key history. Each operation has its own session, so only times order the
 /// operations.
-fn history(shape: Shape, steps: &[Step]) -> History {
+fn history(shape: Shape, steps: &[Step]) -> RunHistory {
     let mut clocks = vec![0; shape.clients];
     // The effect time, invocation time, completion time and index of each step.
     let mut spans = Vec::new();
@@ -104,10 +103,10 @@ fn history(shape: Shape, steps: &[Step]) -> History {
 
     events.sort_by_key(|(time, is_end, at, _)| (*time, *is_end, *at));
     let events = events.into_iter().zip(0..).map(|((.., event), index)| Event { index, ..event });
-    History::from_events(events.collect::<Vec<_>>()).unwrap()
+    RunHistory::from_events(events.collect::<Vec<_>>()).unwrap()
 }
 
-fn calls(history: &History) -> Vec<Called<RegisterCall>> {
+fn calls(history: &RunHistory) -> Vec<Called<RegisterCall>> {
     let reads = history.operations.iter().filter(|op| op.f == Function::Read);
     let read: Vec<Option<u64>> = reads.map(|op| op.value).collect();
     let ops = history.operations.iter();
@@ -136,17 +135,14 @@ fn agree(shape: Shape, steps: &[Step], seen: &mut [u32; 3]) -> Result<(), TestCa
         }
     };
     seen[usize::from(expected)] += 1;
-    let compact = Case { registers: Some(Registers::from_history(&history)), ..Case::default() };
-    let named = Case { history: history.clone(), ..Case::default() };
-    for case in [compact, named] {
-        let verdict = judge(&case, &["two-atomic"], &CheckOptions::default()).unwrap().remove(0);
-        let message = format!("{}: {:#?}\n{}", verdict.judgement, verdict.explanation, text(&history));
-        match verdict.judgement {
-            Judgement::Holds => prop_assert!(expected, "no order, but {message}"),
-            Judgement::Violated => prop_assert!(!expected && !verdict.operations.is_empty(), "an order, but {message}"),
-            Judgement::Unknown => {
-                prop_assert!(expected && verdict.explanation[0].starts_with("No operation could"), "{message}");
-            }
+    let case = Case { history: history.clone(), ..Case::default() };
+    let verdict = judge(&case, &["two-atomic"], &CheckOptions::default()).unwrap().remove(0);
+    let message = format!("{}: {:#?}\n{}", verdict.judgement, verdict.explanation, text(&history));
+    match verdict.judgement {
+        Judgement::Holds => prop_assert!(expected, "no order, but {message}"),
+        Judgement::Violated => prop_assert!(!expected && !verdict.operations.is_empty(), "an order, but {message}"),
+        Judgement::Unknown => {
+            prop_assert!(expected && verdict.explanation[0].starts_with("No operation could"), "{message}");
         }
     }
     Ok(())
@@ -191,8 +187,7 @@ fn long_concurrent_histories_get_small_counterexamples() {
         .map(|at| (at % 20, below(20) as u8, below(1_000), below(1_000), below(1_000), 7, below(19) as u8))
         .collect();
     let check = |steps: &[Step]| {
-        let registers = Registers::from_history(&history(shape, steps));
-        let case = Case { registers: Some(registers), ..Case::default() };
+        let case = Case { history: history(shape, steps), ..Case::default() };
         judge(&case, &["two-atomic"], &CheckOptions::default()).unwrap().remove(0)
     };
     let verdict = check(&steps);

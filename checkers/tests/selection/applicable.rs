@@ -4,7 +4,6 @@
 
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::record::Recording;
-use hearsay_checkers::stream::{ForeignFile, judge_records};
 use hearsay_checkers::{
     Case, CheckOptions, Judgement, NilReads, Verdict, applicable, has_nothing_to_judge, judge, linearizations,
 };
@@ -45,9 +44,7 @@ fn verdicts(recording: &Recording, models: &[&str], options: &CheckOptions) -> V
 /// Checks the file while streaming it.
 fn streamed(operations: &str, timed: bool, models: &[&str], options: &CheckOptions) -> Vec<Verdict> {
     let text = file(operations, timed);
-    let import = ImportOptions::default();
-    let input = ForeignFile { open: || Ok(text.as_bytes()), import, bytes: text.len() as u64 };
-    judge_records(input, models, options).unwrap().judged.verdicts
+    crate::support::files::stream(text.as_bytes(), ImportOptions::default(), models, options).unwrap().judged.verdicts
 }
 
 /// Returns the overall result. Vacuous verdicts do not weaken the others.

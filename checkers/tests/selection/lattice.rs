@@ -1,5 +1,6 @@
 //! Tests the lattice of models, as a table and as a diagram.
 
+use hearsay_checkers::History;
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::transactions::{Level, TransactionHistory};
 use hearsay_checkers::{Case, CheckOptions, Judgement, checkers, dsl, judge, strongest, timeline_svg};
@@ -64,7 +65,7 @@ fn transaction_histories_use_the_isolation_lattice() {
 
     let lattice_of = |text: &str| {
         let recording = read_recording(text.as_bytes(), &ImportOptions::default()).unwrap();
-        let transactions = TransactionHistory::from_recording(&recording).unwrap();
+        let transactions = TransactionHistory::of(&History::of(&recording)).unwrap();
         let converted = strongest(&Case { transactions, ..Case::default() }, &CheckOptions::default());
         // Pass only the recording, as `hearsay check` does.
         let recorded = Case { recording: Some(recording), ..Case::default() };

@@ -1,6 +1,6 @@
 //! Sequential clients for random histories, and a readable format for those histories.
 
-use hearsay_checkers::{Event, EventType, Function, History, Operation, ProcessId};
+use hearsay_checkers::{Event, EventType, Function, Operation, ProcessId, RunHistory};
 
 /// An offset for a step's client number, which ends the client's session after that step.
 pub(crate) const SINGLE: u64 = 8;
@@ -69,7 +69,7 @@ impl Clients {
 }
 
 /// Formats the history in the `dsl` format, with times in nanoseconds.
-pub(crate) fn text(history: &History) -> String {
+pub(crate) fn text(history: &RunHistory) -> String {
     let line = |op: &Operation| {
         let f = match op.f {
             Function::Read => "r",

@@ -1,11 +1,12 @@
 //! Tests the conversion of imported recordings to transaction histories.
 
+use hearsay_checkers::History;
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::transactions::{TransactionHistory, notation};
 
 fn converted(text: &str) -> String {
     let recording = read_recording(text.as_bytes(), &ImportOptions::default()).unwrap();
-    match TransactionHistory::from_recording(&recording) {
+    match TransactionHistory::of(&History::of(&recording)) {
         Ok(Some(history)) => notation::written(&history),
         Ok(None) => "none".to_owned(),
         Err(error) => error.to_string(),

@@ -2,8 +2,8 @@
 //! measure the cost of the other algorithms.
 
 use hearsay_checkers::{
-    Case, CheckOptions, Event, EventType, FinalEntry, FinalState, Function, History, Judgement, Operation, ProcessId,
-    checkers, read_jsonl,
+    Case, CheckOptions, Event, EventType, FinalEntry, FinalState, Function, Judgement, Operation, ProcessId,
+    RunHistory, checkers, read_jsonl,
 };
 
 use crate::soak;
@@ -77,7 +77,7 @@ fn is_decided_within_a_linear_budget(operations: u64, keys: u64, clients: u64, d
         event.write_json_line(&mut text);
     }
     let history = read_jsonl(text.as_slice()).unwrap();
-    assert_eq!(history, History::from_events(events).unwrap());
+    assert_eq!(history, RunHistory::from_events(events).unwrap());
 
     let entries = registers.iter().zip(0..).flat_map(|(value, key)| {
         let entry = move |node: &str| FinalEntry {
@@ -105,7 +105,7 @@ fn is_decided_within_a_linear_budget(operations: u64, keys: u64, clients: u64, d
     linear.budget.memory_bytes_max = 1_000 * operations;
 
     for checker in checkers() {
-        let verdict = (checker.check)(&case, &linear);
+        let verdict = check(checker.name, &case, &linear);
         // Models for which this history has no evidence are unknown.
         let known: &[Judgement] =
             if HOLD.contains(&checker.name) { &[Judgement::Holds] } else { &[Judgement::Holds, Judgement::Unknown] };
@@ -130,14 +130,14 @@ fn is_decided_within_a_linear_budget(operations: u64, keys: u64, clients: u64, d
     }
 
     for name in ["monotonic-reads", "monotonic-quorum-reads", "linearizable"] {
-        let verdict = (hearsay_checkers::find(name).unwrap().check)(&case, &CheckOptions::default());
+        let verdict = check(name, &case, &CheckOptions::default());
         assert_eq!(verdict.judgement, Judgement::Violated);
         assert!(verdict.violations > reads / 200 && verdict.operations.len() <= 4, "{verdict:#?}");
     }
 
     // Without real-time order between writes, only session reads order them, so cycles are longer.
     let options = CheckOptions { real_time_writes: false, ..CheckOptions::default() };
-    let verdict = (hearsay_checkers::find("monotonic-reads").unwrap().check)(&case, &options);
+    let verdict = check("monotonic-reads", &case, &options);
     assert_eq!(verdict.judgement, Judgement::Violated);
 }
 
@@ -230,7 +230,7 @@ fn under_faults(operations: u64, stale: Option<u64>) -> Case {
             processes[client] += clients;
         }
     }
-    Case { history: History::from_events(events).unwrap(), ..Case::default() }
+    Case { history: RunHistory::from_events(events).unwrap(), ..Case::default() }
 }
 
 #[test]
@@ -239,12 +239,12 @@ fn session_models_scale_to_a_thousand_sessions() {
     let sessions: std::collections::BTreeSet<u64> = case.history.operations.iter().map(|op| op.process.0).collect();
     assert!(sessions.len() > 1_000, "{} sessions", sessions.len());
     for model in ["pram", "causal", "causal-convergence", "causal-memory", "monotonic-writes", "writes-follow-reads"] {
-        let verdict = (hearsay_checkers::find(model).unwrap().check)(&case, &CheckOptions::default());
+        let verdict = check(model, &case, &CheckOptions::default());
         assert_eq!(verdict.judgement, Judgement::Holds, "{model}: {:?}", verdict.explanation);
     }
     let stale = under_faults(28_000, Some(5_000));
     for model in ["linearizable", "monotonic-quorum-reads"] {
-        let verdict = (hearsay_checkers::find(model).unwrap().check)(&stale, &CheckOptions::default());
+        let verdict = check(model, &stale, &CheckOptions::default());
         assert_eq!(verdict.judgement, Judgement::Violated, "{model}: {:?}", verdict.explanation);
     }
 }
@@ -263,7 +263,7 @@ fn verdicts_are_the_same_with_one_thread_and_with_many() {
         {
             let verdict_with = |threads| {
                 let options = CheckOptions { threads, ..CheckOptions::default() };
-                (hearsay_checkers::find(model).unwrap().check)(case, &options)
+                check(model, case, &options)
             };
             let single_threaded = verdict_with(1);
             for threads in [2, 5, 64] {
@@ -273,6 +273,59 @@ fn verdicts_are_the_same_with_one_thread_and_with_many() {
                     "{model} with {threads} threads"
                 );
             }
+        }
+    }
+}
+
+fn check(model: &str, case: &Case, options: &CheckOptions) -> hearsay_checkers::Verdict {
+    hearsay_checkers::judge(case, &[model], options).unwrap().remove(0)
+}
+
+/// Returns a sequential history of `count` operations on ten keys, with a new process after every
+/// twenty. If `stale` is set, that read returns the value that its own process has overwritten.
+fn short_sessions(count: u64, stale: Option<u64>, as_transactions: bool) -> Case {
+    let mut text = String::new();
+    for number in 0..count {
+        let key = number / 4 % 10;
+        let is_read = number % 4 == 3;
+        let value = number - u64::from(is_read) - u64::from(stale == Some(number));
+        let f = if is_read { "read" } else { "write" };
+        for kind in ["invoke", "ok"] {
+            let value = if is_read && kind == "invoke" { "nil".to_owned() } else { value.to_string() };
+            let operation = if as_transactions {
+                format!(":txn, :value [[:{} {key} {value}]]", &f[..1])
+            } else {
+                format!(":{f}, :value [{key} {value}]")
+            };
+            text += &format!("{{:process {}, :type :{kind}, :f {operation}}}\n", number / 20);
+        }
+    }
+    let recording = hearsay_checkers::import::read_recording(text.as_bytes(), &Default::default()).unwrap();
+    Case { recording: Some(recording), ..Case::default() }
+}
+
+#[test]
+fn a_causal_violation_is_found_without_clocks_for_every_session() {
+    // The clocks of all operations would take 115 MB.
+    let mut options = CheckOptions::default();
+    options.budget.memory_bytes_max = 40_000_000;
+    // The first read is next to the border between two windows.
+    for stale in [8_195, 23_999] {
+        let case = short_sessions(24_000, Some(stale), false);
+        for model in ["causal", "causal-convergence", "causal-memory", "pram"] {
+            let verdict = check(model, &case, &options);
+            assert_eq!(verdict.judgement, Judgement::Violated, "{verdict:#?}");
+            assert!(verdict.operations.iter().any(|operation| operation.0 == 2 * stale), "{verdict:#?}");
+        }
+    }
+}
+
+#[test]
+fn transactions_of_many_short_sessions_are_decided() {
+    for (stale, expected) in [(None, Judgement::Holds), (Some(2_503), Judgement::Violated)] {
+        let case = short_sessions(4_000, stale, true);
+        for model in ["strict-serializable", "strong-snapshot-isolation", "transactional-causal"] {
+            assert_eq!(check(model, &case, &CheckOptions::default()).judgement, expected, "{model}");
         }
     }
 }

@@ -9,16 +9,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::history::History;
 use crate::history::event::EventType;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -46,9 +46,9 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
 fn applies(workload: &Workload<'_>) -> bool {
     workload.has_only(|f| f == "insert")
         && workload
-            .recording
-            .client_records()
-            .any(|record| record.kind != EventType::Info && key_of(record.key.as_ref(), &record.value).is_some())
+            .history
+            .client_events()
+            .any(|record| record.kind() != EventType::Info && key_of(record.key(), record.value()).is_some())
 }
 
 /// Returns the key of an insert, whether or not the import has separated it from the value.
@@ -61,13 +61,13 @@ fn key_of<'r>(key: Option<&'r Datum>, value: &'r Datum) -> Option<&'r Datum> {
     matches!(ids, [a, b] if a.is_nil() != b.is_nil()).then_some(key)
 }
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_key)
+fn check(history: &History<'_>, _: &Context<'_>) -> Verdict {
+    per_key::check_each_key(CHECKER.name, history, check_key)
 }
 
 /// Reports the keys for which more than one insert committed.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
-    let mut by_key: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
+fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdict {
+    let mut by_key: BTreeMap<&Datum, Vec<&PairedOperation<'_>>> = BTreeMap::new();
     for insert in operations {
         if let Some(key) = key_of(insert.key(), insert.argument()) {
             by_key.entry(key).or_default().push(insert);

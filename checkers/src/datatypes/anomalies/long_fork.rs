@@ -8,15 +8,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::{is_long_fork, micro_operations};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::history::History;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -38,8 +38,8 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature {
     result: Shape::Custom("the micro-operations with their results", |value, _| micro_operations(value).is_some()),
 }]);
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_key)
+fn check(history: &History<'_>, _: &Context<'_>) -> Verdict {
+    per_key::check_each_key(CHECKER.name, history, check_key)
 }
 
 /// The keys and values that one read returned, sorted by key. `nil` means not written yet.
@@ -47,10 +47,10 @@ type State<'d> = Vec<(&'d Datum, &'d Datum)>;
 
 /// Groups the reads by the keys that they read, and checks that the reads of each group form a
 /// chain.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdict {
     // For each group of keys, the distinct results, each with the first read that returned it.
-    let mut groups: BTreeMap<Vec<&Datum>, BTreeMap<State<'_>, &RecordedOperation<'_>>> = BTreeMap::new();
-    let mut written: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    let mut groups: BTreeMap<Vec<&Datum>, BTreeMap<State<'_>, &PairedOperation<'_>>> = BTreeMap::new();
+    let mut written: BTreeMap<&Datum, &PairedOperation<'_>> = BTreeMap::new();
     let mut reads = 0_u64;
     let mut others = 0_u64;
     // The number of reads of each group, including reads with equal results.
@@ -98,7 +98,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
         // Sort the results by the number of writes that they saw. They form a chain exactly if each
         // result includes the writes of the previous one.
         let seen = |state: &State<'_>| state.iter().filter(|(_, value)| !value.is_nil()).count();
-        let mut chain: Vec<(&State<'_>, &RecordedOperation<'_>)> =
+        let mut chain: Vec<(&State<'_>, &PairedOperation<'_>)> =
             states.iter().map(|(state, read)| (state, *read)).collect();
         chain.sort_by_cached_key(|(state, read)| (seen(state) as u64, read.began));
         for pair in chain.windows(2) {

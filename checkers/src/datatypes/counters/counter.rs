@@ -16,16 +16,16 @@
 
 use super::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
 use super::{increments, linearizable};
-use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
-use crate::checker::shape::{Shape, is_acknowledgement};
+use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, final_reads, per_key};
+use crate::history::History;
 use crate::history::event::{Function, Outcome};
+use crate::history::ignorable::is_acknowledgement;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::registers::from_recording::register_function;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -39,11 +39,12 @@ pub(crate) const CHECKER: Checker = Checker {
     domain: Domain::Data(applies, &OPERATIONS),
     order: TimeOrder::Needed,
     properties: Properties { needs: Needs::FinalState, counts: &[("reads", "wrong-sum")], ..Properties::SAFETY },
-    check: |case, options| check(case, options, false),
+    check: |history, context| check(history, context.options, false),
 };
 
 /// The substitute for `linearizable` on a history of counters.
-pub(crate) const LINEARIZABLE: Checker = Checker { check: |case, options| check(case, options, true), ..CHECKER };
+pub(crate) const LINEARIZABLE: Checker =
+    Checker { check: |history, context| check(history, context.options, true), ..CHECKER };
 
 /// The operations that the model understands.
 pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
@@ -68,7 +69,7 @@ pub(crate) const CHANGE: Signature = Signature {
 const INTEGER: Shape = Shape::Custom("an integer", |value, _| matches!(value, Datum::Nil | Datum::Int(_)));
 
 /// Finds the assignments of a history without increments, which is a history of registers.
-fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+fn conflicts(operations: &[PairedOperation<'_>]) -> Vec<Conflict> {
     if operations.iter().any(|op| sign(op.f()).is_some()) {
         return Vec::new();
     }
@@ -77,20 +78,20 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
 }
 
 fn is_delete(f: &str) -> bool {
-    register_function(f) == Some(Function::Delete)
+    Function::of_register(f) == Some(Function::Delete)
 }
 
 /// Whether the function sets, resets or deletes the counter.
 pub(super) fn is_assignment(f: &str) -> bool {
-    f == "reset" || matches!(register_function(f), Some(Function::Write | Function::Delete))
+    f == "reset" || matches!(Function::of_register(f), Some(Function::Write | Function::Delete))
 }
 
 /// Returns the value of an assignment. Nil restores the initial state.
-pub(super) fn assigned<'r>(assignment: &RecordedOperation<'r>) -> &'r Datum {
+pub(super) fn assigned<'r>(assignment: &PairedOperation<'r>) -> &'r Datum {
     if is_delete(assignment.f()) { &Datum::Nil } else { assignment.argument() }
 }
 
-pub(super) fn has_assignments(operations: &[RecordedOperation<'_>]) -> bool {
+pub(super) fn has_assignments(operations: &[PairedOperation<'_>]) -> bool {
     operations.iter().any(|op| op.outcome != Outcome::Fail && is_assignment(op.f()))
 }
 
@@ -102,25 +103,25 @@ pub(crate) fn applies(workload: &Workload<'_>) -> bool {
 }
 
 /// Checks the results of increments if they return any, and otherwise the reads.
-fn check(case: &Case, options: &CheckOptions, must_be_linearizable: bool) -> Verdict {
+fn check(history: &History<'_>, options: &CheckOptions, must_be_linearizable: bool) -> Verdict {
     // If the records cannot be paired, the check of the reads reports that error.
-    let operations = case.recorded_operations().unwrap_or_default();
+    let operations = per_key::all_operations(history).unwrap_or_default();
     let check_reads = || {
-        if must_be_linearizable || has_assignments(&operations.all) {
-            return linearizable::check(case, None, options);
+        if must_be_linearizable || has_assignments(&operations) {
+            return linearizable::check(history, None, options);
         }
-        per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+        per_key::check_each_key(CHECKER.name, history, |operations, verdict| {
             final_reads::require_success(operations, check_key(operations, 0, verdict))
         })
     };
 
-    let results = increments::results(case, &operations.all);
+    let results = increments::results(history, &operations);
     if results.is_empty() {
         return check_reads();
     }
     let is_constant = results.len() > 1 && results.iter().all(|result| *result == results[0]);
-    let verdict = increments::check(case, &operations.all, &results, options);
-    if verdict.judgement != Judgement::Violated || !is_constant || increments::are_totals_stated(case) {
+    let verdict = increments::check(history, &operations, &results, options);
+    if verdict.judgement != Judgement::Violated || !is_constant || increments::are_totals_stated(history) {
         return verdict;
     }
     // A result that never varies may be a status code or a row count.
@@ -179,7 +180,7 @@ type WrongRead = (usize, i128, i128);
 /// Finds the impossible reads in one pass over the events, which must be in time order.
 fn find_wrong_reads(
     events: &[(u32, u8, Event)],
-    reads: &[(&RecordedOperation<'_>, i128)],
+    reads: &[(&PairedOperation<'_>, i128)],
     verdict: &mut Verdict,
 ) -> Vec<WrongRead> {
     let amounts = || {
@@ -251,10 +252,10 @@ fn find_wrong_reads(
 }
 
 /// Checks the reads of one key against the adds, for a counter that starts at `initial`.
-pub(super) fn check_key(operations: &[RecordedOperation<'_>], initial: i128, mut verdict: Verdict) -> Verdict {
+pub(super) fn check_key(operations: &[PairedOperation<'_>], initial: i128, mut verdict: Verdict) -> Verdict {
     // Each entry has a position in the history, a tie-breaking rank, and the event.
     let mut events: Vec<(u32, u8, Event)> = Vec::new();
-    let mut reads: Vec<(&RecordedOperation<'_>, i128)> = Vec::new();
+    let mut reads: Vec<(&PairedOperation<'_>, i128)> = Vec::new();
     let mut adds = 0_u64;
     let mut acknowledged = 0_u64;
     for operation in operations {

@@ -12,11 +12,11 @@ use std::collections::BTreeMap;
 
 use super::counter::{CHECKER, change, has_assignments};
 use super::linearizable;
-use crate::checker::case::Case;
 use crate::checker::{final_reads, per_key};
+use crate::history::History;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::search::model::{Call, Model, check_as_recorded};
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
@@ -64,12 +64,12 @@ const FIRST_INCREMENT_CREATES: Convention = Convention {
 
 /// Returns the results of the increments and decrements. The list is empty if every result merely
 /// echoes its argument, unless the user stated that the results are totals.
-pub(crate) fn results(case: &Case, operations: &[RecordedOperation<'_>]) -> Vec<i64> {
+pub(crate) fn results(history: &History<'_>, operations: &[PairedOperation<'_>]) -> Vec<i64> {
     let changes = || operations.iter().filter(|operation| change(operation.f(), operation.argument()).is_some());
-    let is_informative = |operation: &RecordedOperation<'_>| {
+    let is_informative = |operation: &PairedOperation<'_>| {
         operation.value().as_int().is_some() && operation.value() != operation.argument()
     };
-    if !are_totals_stated(case) && !changes().any(is_informative) {
+    if !are_totals_stated(history) && !changes().any(is_informative) {
         return Vec::new();
     }
     changes().filter_map(|operation| operation.result()?.as_int()).collect()
@@ -78,27 +78,27 @@ pub(crate) fn results(case: &Case, operations: &[RecordedOperation<'_>]) -> Vec<
 /// Checks a history in which the increments returned `results`. The usual convention is tried
 /// first, and the other two only if the history violates it.
 pub(crate) fn check(
-    case: &Case,
-    operations: &[RecordedOperation<'_>],
+    history: &History<'_>,
+    operations: &[PairedOperation<'_>],
     results: &[i64],
     options: &CheckOptions,
 ) -> Verdict {
     let check_with_convention = |convention: Convention| {
         let mut verdict = if has_assignments(operations) {
-            linearizable::check(case, Some(convention), options)
+            linearizable::check(history, Some(convention), options)
         } else if all_add_one(operations) {
-            per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+            per_key::check_each_key(CHECKER.name, history, |operations, verdict| {
                 final_reads::require_success(operations, check_by_position(operations, verdict, convention))
             })
         } else {
-            check_as_recorded(CHECKER.name, &convention, case, options)
+            check_as_recorded(CHECKER.name, &convention, history, options)
         };
         verdict.assume(convention.description);
         verdict
     };
 
     let verdict = check_with_convention(RETURNS_NEW_VALUE);
-    if verdict.judgement != Judgement::Violated || are_totals_stated(case) {
+    if verdict.judgement != Judgement::Violated || are_totals_stated(history) {
         return verdict;
     }
 
@@ -124,12 +124,12 @@ pub(crate) fn check(
 }
 
 /// Whether the user stated the meaning of the results, which are then new values.
-pub(super) fn are_totals_stated(case: &Case) -> bool {
-    case.recording.as_ref().is_some_and(|recording| recording.reading.has_new_totals)
+pub(super) fn are_totals_stated(history: &History<'_>) -> bool {
+    history.source.reading.has_new_totals
 }
 
 /// Whether every increment adds 1 and, if it succeeded, returned a number.
-pub(super) fn all_add_one(operations: &[RecordedOperation<'_>]) -> bool {
+pub(super) fn all_add_one(operations: &[PairedOperation<'_>]) -> bool {
     operations.iter().all(|operation| {
         change(operation.f(), operation.argument())
             .is_none_or(|amount| amount == 1 && operation.result().is_none_or(|result| result.as_int().is_some()))
@@ -175,7 +175,7 @@ struct Observation<'o, 'r> {
     count: i128,
     /// Whether the operation is a read. A read is ordered after the increment with the same count.
     is_read: bool,
-    operation: &'o RecordedOperation<'r>,
+    operation: &'o PairedOperation<'r>,
 }
 
 impl Observation<'_, '_> {
@@ -195,11 +195,11 @@ impl Observation<'_, '_> {
 /// time, and enough indeterminate increments (those with an unknown outcome) started early enough
 /// to fill the positions that no acknowledged increment returned.
 pub(super) fn check_by_position(
-    operations: &[RecordedOperation<'_>],
+    operations: &[PairedOperation<'_>],
     mut verdict: Verdict,
     convention: Convention,
 ) -> Verdict {
-    let is_increment = |operation: &RecordedOperation<'_>| change(operation.f(), operation.argument()).is_some();
+    let is_increment = |operation: &PairedOperation<'_>| change(operation.f(), operation.argument()).is_some();
     let observations = operations.iter().filter_map(|operation| {
         let is_read = !is_increment(operation);
         let result = convention.value(operation.result()?, is_read)?;
@@ -230,7 +230,7 @@ pub(super) fn check_by_position(
     // The highest position among the operations that completed before the current one began.
     let mut highest: Option<Observation<'_, '_>> = None;
     for observation in &observations {
-        let RecordedOperation { began, ended, .. } = *observation.operation;
+        let PairedOperation { began, ended, .. } = *observation.operation;
         while let Some(completed) = by_end.next_if(|other| other.operation.ended < Some(began)) {
             highest = highest.into_iter().chain([completed]).max_by_key(Observation::position);
         }

@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 
 use super::counter::{self, CHECKER, assigned, change, is_assignment};
 use super::increments::{self, Convention};
-use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
 use crate::checker::{final_reads, per_key};
+use crate::history::History;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::conditions::Condition;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::search::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use crate::search::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
 use crate::search::model::Call;
-use crate::search::objects::{Object, OperationLabel};
+use crate::search::objects::{Cited, Object};
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -29,18 +29,18 @@ const CARRIED_ADDS_MAX: usize = 1_024;
 const WIDTH: usize = 16;
 
 /// Checks each key. `totals` is the meaning of the results of adds, if they have one.
-pub(super) fn check(case: &Case, totals: Option<Convention>, options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+pub(super) fn check(history: &History<'_>, totals: Option<Convention>, options: &CheckOptions) -> Verdict {
+    per_key::check_each_key(CHECKER.name, history, |operations, verdict| {
         final_reads::require_success(operations, check_key(operations, totals, options, verdict))
     })
 }
 
-fn amount(operation: &RecordedOperation<'_>) -> Option<i64> {
+fn amount(operation: &PairedOperation<'_>) -> Option<i64> {
     change(operation.f(), operation.argument())
 }
 
 fn check_key(
-    operations: &[RecordedOperation<'_>],
+    operations: &[PairedOperation<'_>],
     totals: Option<Convention>,
     options: &CheckOptions,
     mut verdict: Verdict,
@@ -49,7 +49,7 @@ fn check_key(
     operations.retain(|op| op.is_ok() || (op.outcome == Outcome::Info && !is_read(op.f())));
     operations.sort_by_key(|op| op.began);
 
-    let grows = |op: &RecordedOperation<'_>| amount(op).is_none_or(|amount| amount >= 0) && Condition::of(op).is_none();
+    let grows = |op: &PairedOperation<'_>| amount(op).is_none_or(|amount| amount >= 0) && Condition::of(op).is_none();
     let model = Counter { totals, only_grows: operations.iter().all(grows) };
     let Some(steps) = operations.iter().map(|op| model.parse(op)).collect::<Option<Vec<_>>>() else {
         return verdict.unknown(Reason::Malformed, "An operation on the counter has a value that is not an integer.");
@@ -84,8 +84,8 @@ enum Finding {
 
 /// Checks each period between assignments. An operation that may lie outside its period counts as
 /// indeterminate there, which can hide a violation but cannot cause one.
-fn check_periods(operations: &[RecordedOperation<'_>], model: &Counter) -> Finding {
-    let end = |op: &RecordedOperation<'_>| op.ended.unwrap_or(u32::MAX);
+fn check_periods(operations: &[PairedOperation<'_>], model: &Counter) -> Finding {
+    let end = |op: &PairedOperation<'_>| op.ended.unwrap_or(u32::MAX);
     let mut periods = operations.chunk_by(|_, next| !is_assignment(next.f())).peekable();
     let mut open = Vec::new();
     let mut assigned_until = None;
@@ -134,7 +134,7 @@ fn check_periods(operations: &[RecordedOperation<'_>], model: &Counter) -> Findi
 }
 
 /// Checks the adds and reads of a counter that starts with the `assigned` value, or else is absent.
-fn check_period(operations: &[RecordedOperation<'_>], assigned: Option<i64>, model: &Counter) -> Finding {
+fn check_period(operations: &[PairedOperation<'_>], assigned: Option<i64>, model: &Counter) -> Finding {
     let initial = model.start(assigned).value;
     let verdict = Verdict::new(CHECKER.name);
     let amounts = || operations.iter().filter_map(amount).filter(|amount| *amount != 0);
@@ -167,7 +167,7 @@ fn check_period(operations: &[RecordedOperation<'_>], assigned: Option<i64>, mod
 /// Each add takes effect as late as possible: when it completes, or when a completing read needs it
 /// and no other add completes sooner. An add may take effect in parts, so the test is exact only if
 /// all amounts are equal.
-fn find_conflicting_reads(operations: &[RecordedOperation<'_>], initial: i128, direction: i128) -> Option<Verdict> {
+fn find_conflicting_reads(operations: &[PairedOperation<'_>], initial: i128, direction: i128) -> Option<Verdict> {
     let mut events = Vec::new();
     for (at, op) in operations.iter().enumerate() {
         events.push((op.began, false, at));
@@ -218,24 +218,26 @@ fn find_conflicting_reads(operations: &[RecordedOperation<'_>], initial: i128, d
 }
 
 fn search(
-    operations: &[RecordedOperation<'_>],
+    operations: &[PairedOperation<'_>],
     steps: Vec<Step>,
     model: &Counter,
     results: u64,
     options: &CheckOptions,
 ) -> Verdict {
-    let mut object = Object { key: None, calls: Vec::new(), labels: Vec::new() };
+    let cited = (0..).zip(operations).map(|(number, op)| Cited { number, index: op.index() });
+    let mut object = Object { key: None, calls: Vec::new(), operations: cited.collect() };
     for (op, call) in operations.iter().zip(steps) {
-        let process = op.process().to_string();
-        let action = Call::of(op).to_string();
-        object.labels.push(OperationLabel { index: op.index(), process, action });
         object.calls.push(Called { call, began: op.began.into(), ended: op.ended.map(u64::from), optional: false });
     }
 
     let initial = [model.start(None)];
     let budget = &options.budget;
     let verdict = Verdict::new(CHECKER.name);
-    check_objects(&[object], verdict, options, "not-linearizable", PriorCounts::default(), |object| {
+    let describe = |number: u32| {
+        let call = Call::of_paired(&operations[number as usize]);
+        format!("{} {call}", call.process)
+    };
+    check_objects(&[object], &describe, verdict, options, "not-linearizable", PriorCounts::default(), |object| {
         let hints = SearchHints { width: WIDTH, ..SearchHints::default() };
         let result = match explore(model, &initial, &object.calls, Limits { budget }, hints).ended {
             Ended::Linearizable => ObjectResult::Holds,
@@ -276,7 +278,7 @@ impl Counter {
         State { value: assigned.map_or(absent, i128::from), is_stored: assigned.is_some() }
     }
 
-    fn parse(&self, op: &RecordedOperation<'_>) -> Option<Step> {
+    fn parse(&self, op: &PairedOperation<'_>) -> Option<Step> {
         match op.f() {
             f if is_read(f) => counter::total(op.value()).map(|_| Step::Read(op.value().as_int())),
             f if is_assignment(f) => {

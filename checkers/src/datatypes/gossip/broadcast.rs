@@ -28,14 +28,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::history::History;
+use crate::history::columns::EventView;
 use crate::history::event::EventType;
+use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::{Process, Record, Recording};
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -62,22 +63,15 @@ pub(super) static OPERATIONS: Vocabulary = Vocabulary {
     })])
 };
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    let verdict = Verdict::new(CHECKER.name);
-    match &case.recording {
-        Some(recording) => Broadcast::from_recording(recording).check_properties(verdict),
-        None => verdict.unknown(
-            Reason::NotApplicable,
-            "This model needs a history of general operations and values, and the input has none.",
-        ),
-    }
+fn check(history: &History<'_>, _: &Context<'_>) -> Verdict {
+    Broadcast::of(history).check_properties(Verdict::new(CHECKER.name))
 }
 
 /// A published message.
 struct Message<'r> {
     /// The position of its first publish.
     began: usize,
-    publish: &'r Record,
+    publish: EventView<'r>,
     /// Whether some publish of the message succeeded.
     acknowledged: bool,
     /// The node that the message was submitted to, with its process if that is known.
@@ -89,13 +83,13 @@ struct Message<'r> {
 struct Broadcast<'r> {
     messages: BTreeMap<&'r Datum, Message<'r>>,
     /// The position and record of the first delivery, by message and node.
-    deliveries: BTreeMap<&'r Datum, BTreeMap<String, (usize, &'r Record)>>,
+    deliveries: BTreeMap<&'r Datum, BTreeMap<String, (usize, EventView<'r>)>>,
     nodes: BTreeSet<String>,
     crashed: BTreeSet<String>,
     /// The position of the last `joined` record of each node.
     joined: BTreeMap<&'r str, usize>,
     /// Duplicate deliveries: the message, its first delivery and the repeated delivery.
-    duplicates: Vec<(&'r Datum, &'r Record, &'r Record)>,
+    duplicates: Vec<(&'r Datum, EventView<'r>, EventView<'r>)>,
     /// The total number of deliveries.
     delivered: u64,
     /// The highest hop count with which each message was delivered.
@@ -103,8 +97,8 @@ struct Broadcast<'r> {
 }
 
 /// Returns the record's node, or its process if it has none.
-fn node_of(record: &Record) -> String {
-    match (&record.node, &record.process) {
+fn node_of(record: EventView<'_>) -> String {
+    match (record.node(), record.process()) {
         (Some(node), _) => node.to_string(),
         (None, Process::Named(name)) => name.to_string(),
         (None, process) => process.to_string(),
@@ -112,8 +106,8 @@ fn node_of(record: &Record) -> String {
 }
 
 /// Returns the nodes that the value of a record names.
-fn listed_nodes(record: &Record) -> impl Iterator<Item = &str> {
-    record.value.items().unwrap_or(std::slice::from_ref(&record.value)).iter().filter_map(Datum::as_name)
+fn listed_nodes(record: EventView<'_>) -> impl Iterator<Item = &str> {
+    record.value().items().unwrap_or(std::slice::from_ref(record.value())).iter().filter_map(Datum::as_name)
 }
 
 /// Returns the messages in a delivery record. Each comes with the number of network hops that it
@@ -129,18 +123,18 @@ fn parse_messages(value: &Datum) -> Vec<(&Datum, Option<i64>)> {
 
 impl<'r> Broadcast<'r> {
     /// Collects the events of a recording in one pass.
-    fn from_recording(recording: &'r Recording) -> Broadcast<'r> {
+    fn of(history: &'r History<'r>) -> Broadcast<'r> {
         let mut all = Broadcast::default();
-        for (position, record) in recording.records.iter().enumerate() {
-            match (record.f.as_ref(), record.kind) {
+        for (position, record) in history.events().enumerate() {
+            match (record.f(), record.kind()) {
                 ("publish" | "broadcast" | "add", EventType::Invoke) => {
                     all.nodes.insert(node_of(record));
                     let origin = node_of(record);
                     let message = Message { began: position, publish: record, acknowledged: false, origin };
-                    all.messages.entry(&record.value).or_insert(message);
+                    all.messages.entry(record.value()).or_insert(message);
                 }
                 ("publish" | "broadcast" | "add", EventType::Ok) => {
-                    if let Some(message) = all.messages.get_mut(&record.value) {
+                    if let Some(message) = all.messages.get_mut(record.value()) {
                         message.acknowledged = true;
                         let process = node_of(record);
                         if process.contains('#') {
@@ -149,7 +143,7 @@ impl<'r> Broadcast<'r> {
                     }
                 }
                 ("deliver", EventType::Ok) => all.record_deliveries(position, record),
-                ("read", EventType::Ok) if record.value.items().is_some() => all.record_deliveries(position, record),
+                ("read", EventType::Ok) if record.value().items().is_some() => all.record_deliveries(position, record),
                 ("crash" | "kill", _) => all.crashed.extend(listed_nodes(record).map(str::to_owned)),
                 ("joined", _) => all.joined.extend(listed_nodes(record).map(|node| (node, position))),
                 _ => {}
@@ -164,13 +158,13 @@ impl<'r> Broadcast<'r> {
     }
 
     /// Records the delivery of every message that a `deliver` or `read` record lists.
-    fn record_deliveries(&mut self, position: usize, record: &'r Record) {
+    fn record_deliveries(&mut self, position: usize, record: EventView<'r>) {
         let node = node_of(record);
-        for (message, hops) in parse_messages(&record.value) {
+        for (message, hops) in parse_messages(record.value()) {
             self.delivered += 1;
             let deliverers = self.deliveries.entry(message).or_default();
             match deliverers.get(&node) {
-                Some((_, before)) => self.duplicates.push((message, before, record)),
+                Some((_, before)) => self.duplicates.push((message, *before, record)),
                 None => {
                     deliverers.insert(node.clone(), (position, record));
                 }
@@ -193,16 +187,16 @@ impl<'r> Broadcast<'r> {
     fn check_properties(&self, mut verdict: Verdict) -> Verdict {
         let correct: Vec<&String> = self.nodes.difference(&self.crashed).collect();
         // Deliveries without an earlier publish. The flag is true if the publish came later.
-        let mut created: Vec<(&Datum, &Record, bool)> = Vec::new();
+        let mut created: Vec<(&Datum, EventView<'_>, bool)> = Vec::new();
         let mut latencies = Vec::new();
         for (message, deliverers) in &self.deliveries {
             for (position, record) in deliverers.values() {
                 match self.messages.get(message) {
-                    Some(published) if published.began < *position && record.f.as_ref() == "read" => {}
+                    Some(published) if published.began < *position && record.f() == "read" => {}
                     Some(published) if published.began < *position => {
-                        latencies.extend(per_key::ms_between(published.publish.time, record.time));
+                        latencies.extend(per_key::ms_between(published.publish.time(), record.time()));
                     }
-                    published => created.push((message, record, published.is_some())),
+                    published => created.push((message, *record, published.is_some())),
                 }
             }
         }
@@ -247,7 +241,7 @@ impl<'r> Broadcast<'r> {
             let why =
                 if *published { "but no client had begun to publish it yet" } else { "which was never published" };
             let index = record.op_index();
-            verdict.explanation.push(format!("Node {} delivered {message} ({index}), {why}.", node_of(record)));
+            verdict.explanation.push(format!("Node {} delivered {message} ({index}), {why}.", node_of(*record)));
         }
 
         if let Some((message, before, record)) = self.duplicates.first() {
@@ -258,7 +252,7 @@ impl<'r> Broadcast<'r> {
             let second = record.op_index();
             verdict
                 .explanation
-                .push(format!("Node {} delivered {message} twice ({first} and {second}).", node_of(record)));
+                .push(format!("Node {} delivered {message} twice ({first} and {second}).", node_of(*record)));
         }
 
         let safety_holds = verdict.kinds.is_empty();

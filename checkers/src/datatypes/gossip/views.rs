@@ -29,14 +29,16 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::members::{self, Status, name};
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::shape::is_composite;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::history::History;
+use crate::history::columns::EventView;
 use crate::history::event::EventType;
+use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::{Process, Record, Recording};
 use crate::util::text::counted;
-use crate::verdict::options::{CheckOptions, DataOptions};
+use crate::verdict::options::DataOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -61,20 +63,14 @@ const CLUSTERING_PEERS_MAX: usize = 64;
 const ROUND_NANOS_MAX: u64 = 60_000_000_000;
 
 /// Checks the views, and confirms a violation without the nodes that may have stopped.
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let Some(recording) = &case.recording else {
-        return Verdict::new(CHECKER.name).unknown(
-            Reason::NotApplicable,
-            "This model needs a history of general operations and values, and the input has none.",
-        );
-    };
-    let verdict = check_views(recording, &options.data, &BTreeSet::new());
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    let verdict = check_views(history, &context.options.data, &BTreeSet::new());
     if verdict.judgement != Judgement::Violated {
         return verdict;
     }
 
-    let stopped = possibly_stopped(recording);
-    let confirmed = check_views(recording, &options.data, &stopped);
+    let stopped = possibly_stopped(history);
+    let confirmed = check_views(history, &context.options.data, &stopped);
     if confirmed.judgement == Judgement::Violated {
         return confirmed;
     }
@@ -91,15 +87,16 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
 /// Returns the nodes that did not answer their last request, that do not list themselves as alive,
 /// or that by their times missed the last round of samples and are not in the newest view.
-fn possibly_stopped(recording: &Recording) -> BTreeSet<String> {
+fn possibly_stopped(history: &History<'_>) -> BTreeSet<String> {
+    let events: Vec<_> = history.events().collect();
     let mut replies: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-    for (at, record) in recording.records.iter().enumerate() {
-        if &*record.f == "view" && record.kind != EventType::Invoke {
+    for (at, record) in history.events().enumerate() {
+        if record.f() == "view" && record.kind() != EventType::Invoke {
             replies.entry(node_of(record)).or_default().push(at);
         }
     }
     let last_sample = |node: &str, replies: &[usize]| {
-        let record = Some(&recording.records[*replies.last()?]).filter(|record| is_sample(record))?;
+        let record = Some(events[*replies.last()?]).filter(|record| is_sample(*record))?;
         Sample::parse(record, node).filter(|sample| !sample.may_have_left)
     };
     let samples = replies.iter().filter_map(|(node, replies)| Some((last_sample(node, replies)?, replies)));
@@ -107,7 +104,7 @@ fn possibly_stopped(recording: &Recording) -> BTreeSet<String> {
         return replies.into_keys().collect();
     };
 
-    let age = |at: usize| Some(newest.record.time?.saturating_sub(recording.records[at].time?));
+    let age = |at: usize| Some(newest.record.time()?.saturating_sub(events[at].time()?));
     let previous = rounds.iter().rev().nth(1).copied();
     // The samples of the live members show how long a round takes.
     let round = newest.active.iter().filter_map(|peer| age(*replies.get(peer)?.last()?)).max().filter(|age| *age > 0);
@@ -124,14 +121,14 @@ fn possibly_stopped(recording: &Recording) -> BTreeSet<String> {
 }
 
 /// Whether a `view` record has a result. A request that timed out has none.
-fn is_sample(record: &Record) -> bool {
-    let is_placeholder = record.error.is_some() || !is_composite(&record.value);
-    record.kind == EventType::Ok || (record.kind == EventType::Info && !is_placeholder)
+fn is_sample(record: EventView<'_>) -> bool {
+    let is_placeholder = record.error().is_some() || !is_composite(record.value());
+    record.kind() == EventType::Ok || (record.kind() == EventType::Info && !is_placeholder)
 }
 
 /// The views of one node at one time.
 struct Sample<'r> {
-    record: &'r Record,
+    record: EventView<'r>,
     active: Vec<String>,
     passive: Vec<String>,
     /// The peers that may or may not be active, each with its status.
@@ -145,13 +142,13 @@ struct Sample<'r> {
 
 impl<'r> Sample<'r> {
     /// Parses the views of `node`. Returns `None` if the value has an unknown form.
-    fn parse(record: &'r Record, node: &str) -> Option<Sample<'r>> {
+    fn parse(record: EventView<'r>, node: &str) -> Option<Sample<'r>> {
         let names = |list: Option<&Datum>| match list {
             None | Some(Datum::Nil) => Some(Vec::new()),
             Some(list) => list.items()?.iter().map(|peer| (!is_composite(peer)).then(|| name(peer))).collect(),
         };
 
-        let value = &record.value;
+        let value = record.value();
         let active = value.get("active");
         let passive = value.get("passive");
         let is_member_list = active.or(passive).is_none() && !value.entries().is_some_and(<[_]>::is_empty);
@@ -179,8 +176,8 @@ impl<'r> Sample<'r> {
 }
 
 /// Returns the name of the node that reported a record.
-fn node_of(record: &Record) -> String {
-    match (&record.node, &record.process) {
+fn node_of(record: EventView<'_>) -> String {
+    match (record.node(), record.process()) {
         (Some(node), _) => node.to_string(),
         (None, Process::Named(name)) => name.to_string(),
         (None, Process::Client(number)) => number.to_string(),
@@ -190,22 +187,23 @@ fn node_of(record: &Record) -> String {
 
 /// Checks each sample by itself, and then checks and measures the graph of the last active views.
 /// The graph omits the `stopped` nodes.
-fn check_views(recording: &Recording, options: &DataOptions, stopped: &BTreeSet<String>) -> Verdict {
+fn check_views(history: &History<'_>, options: &DataOptions, stopped: &BTreeSet<String>) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
     let mut last: BTreeMap<String, Sample<'_>> = BTreeMap::new();
     let mut samples = 0_u64;
     let mut crashed = BTreeMap::new();
     let mut malformed = None;
     let mut violations = Violations { verdict: &mut verdict, message: None };
-    for record in &recording.records {
-        match record.f.as_ref() {
+    for record in history.events() {
+        match record.f() {
             "crash" | "kill" => {
-                let own = if record.value.is_nil() { record.node.clone().map(Datum::Str) } else { None };
-                let nodes = record.value.items().unwrap_or(std::slice::from_ref(own.as_ref().unwrap_or(&record.value)));
+                let own = if record.value().is_nil() { record.node().cloned().map(Datum::Str) } else { None };
+                let nodes =
+                    record.value().items().unwrap_or(std::slice::from_ref(own.as_ref().unwrap_or(record.value())));
                 for node in nodes {
                     last.remove(&name(node));
                 }
-                crashed.extend(nodes.iter().map(|node| (name(node), record.index)));
+                crashed.extend(nodes.iter().map(|node| (name(node), record.index())));
             }
             "view" if is_sample(record) => {
                 let node = node_of(record);
@@ -289,7 +287,7 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &BTreeSet<
             "The view in {} is {}, but this model expects a list of node names, or a map with the lists `active` and \
              `passive`.",
             record.op_index(),
-            record.value
+            record.value()
         );
         return verdict.unknown(Reason::Malformed, reason);
     }
@@ -303,7 +301,7 @@ fn check_views(recording: &Recording, options: &DataOptions, stopped: &BTreeSet<
     }
     for (node, sample) in last.iter().filter(|(_, sample)| sample.is_full) {
         let is_down = |peer: &&String| {
-            !last.contains_key(*peer) && crashed.get(*peer).is_some_and(|at| *at < sample.record.index)
+            !last.contains_key(*peer) && crashed.get(*peer).is_some_and(|at| *at < sample.record.index())
         };
         if let Some(peer) = sample.active.iter().find(is_down) {
             let reason = format!(
@@ -377,7 +375,7 @@ struct Violations<'v> {
 
 impl Violations<'_> {
     /// Counts a violation. Only the first violation keeps its message and records.
-    fn found(&mut self, kind: &str, records: &[&Record], message: String) {
+    fn found(&mut self, kind: &str, records: &[EventView<'_>], message: String) {
         self.verdict.found(kind, 1);
         if self.message.is_none() {
             for record in records {
@@ -395,7 +393,7 @@ impl Violations<'_> {
         for (node, sample) in last {
             let own = Some(node).filter(|node| !sample.may_have_left && is_named.contains(node));
             for member in
-                sample.active.iter().chain(own).filter(|member| crashed.get(*member) < Some(&sample.record.index))
+                sample.active.iter().chain(own).filter(|member| crashed.get(*member) < Some(&sample.record.index()))
             {
                 witnesses.entry(member).or_insert(node);
             }

@@ -9,16 +9,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::per_key::{self, IDLE_KEYS, operation_label};
 use crate::checker::read_results::is_read;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::history::History;
+use crate::history::event::Function;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::registers::from_recording::register_function;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -40,18 +40,18 @@ pub(crate) const CHECKER: Checker = Checker {
 
 /// The model makes no assumption about what advances the revision, so every kind of write fits.
 static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
-    matches!(op.f(), "revision" | "cas" | "txn") || register_function(op.f()).is_some()
+    matches!(op.f(), "revision" | "cas" | "txn") || Function::of_register(op.f()).is_some()
 })]);
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    let mut operations = case.recorded_operations().map(|operations| operations.all).unwrap_or_default();
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    let mut operations = per_key::all_operations(history).unwrap_or_default();
     let has_requests = operations.iter().any(|operation| operation.f() == "revision" && field(operation).is_none());
     operations.retain(|operation| field(operation).is_some());
-    if case.is_run() || has_requests || operations.is_empty() {
-        return per_key::check_each_key_filtered(CHECKER.name, case, |f| f == "revision", &check_key);
+    if context.is_run() || has_requests || operations.is_empty() {
+        return per_key::check_each_key_filtered(CHECKER.name, history, |f| f == "revision", &check_key);
     }
 
-    let each_key = per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+    let each_key = per_key::check_each_key(CHECKER.name, history, |operations, verdict| {
         let numbered: Vec<_> = operations.iter().copied().filter(|operation| field(operation).is_some()).collect();
         let mut verdict = check_key(&numbered, verdict);
         if verdict.judgement == Judgement::Unknown {
@@ -64,16 +64,16 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
 }
 
 /// Returns the revision in the field of a successful operation. Clients log 0 if they have none.
-fn field(operation: &RecordedOperation<'_>) -> Option<i64> {
+fn field(operation: &PairedOperation<'_>) -> Option<i64> {
     if !operation.is_ok() {
         return None;
     }
-    let revision = operation.completion?.version?;
+    let revision = operation.completion()?.version()?;
     i64::try_from(revision).ok().filter(|revision| *revision > 0)
 }
 
 /// Keeps the operations whose field has the revision of the store, and not that of their key.
-fn with_store_revisions(mut operations: Vec<RecordedOperation<'_>>) -> Vec<RecordedOperation<'_>> {
+fn with_store_revisions(mut operations: Vec<PairedOperation<'_>>) -> Vec<PairedOperation<'_>> {
     let writes = || operations.iter().filter(|operation| !is_read(operation.f()) && operation.f() != "revision");
     let first_revisions: BTreeMap<_, _> = writes().rev().map(|write| (write.key(), field(write))).collect();
     if first_revisions.len() > 1 && first_revisions.values().all(|revision| *revision == Some(1)) {
@@ -91,7 +91,7 @@ fn with_store_revisions(mut operations: Vec<RecordedOperation<'_>>) -> Vec<Recor
 }
 
 /// Compares each revision with the highest revision that was returned before its request began.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let mut revisions = Vec::new();
     for operation in operations.iter().filter(|operation| operation.is_ok()) {
         let requested = if operation.f() == "revision" { operation.result().and_then(Datum::as_int) } else { None };

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use crate::checker::read_results::is_read;
 use crate::checker::semantics::Semantics;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::history::siblings;
 
-type Operation<'o, 'r> = &'o RecordedOperation<'r>;
+type Operation<'o, 'r> = &'o PairedOperation<'r>;
 
 /// The changes that can end the life of each sibling.
 #[derive(Default)]
@@ -49,7 +49,7 @@ pub(super) fn siblings_of(value: &Datum) -> &[Datum] {
 }
 
 fn values_read(read: Operation<'_, '_>) -> Vec<i64> {
-    let error = read.completion.and_then(|record| record.error.as_ref());
+    let error = read.completion().and_then(|record| record.error());
     match siblings::parse(error.and_then(|error| error.as_name())) {
         Some(values) => values.into_iter().filter_map(|value| value.try_into().ok()).collect(),
         None => Vec::from_iter(read.result().and_then(Datum::as_int)),
@@ -58,7 +58,7 @@ fn values_read(read: Operation<'_, '_>) -> Vec<i64> {
 
 impl<'o, 'r> Replacements<'o, 'r> {
     /// Follows the contexts of the clients. Returns `None` unless a client program manages them.
-    pub(super) fn find(operations: &'o [RecordedOperation<'r>], semantics: &Semantics) -> Option<Self> {
+    pub(super) fn find(operations: &'o [PairedOperation<'r>], semantics: &Semantics) -> Option<Self> {
         let slots = semantics.context_slots?.max(1);
         let session = |it: Operation<'_, '_>| semantics.sessions.get(&it.index()).copied().unwrap_or(it.client());
         let mut replacements = Replacements::default();

@@ -26,14 +26,14 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use super::scanned_siblings::{Replacements, siblings_of};
-use crate::checker::case::Case;
 use crate::checker::read_results::is_read;
 use crate::checker::semantics::Semantics;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::history::History;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -48,7 +48,7 @@ pub(crate) const CHECKER: Checker = Checker {
     domain: Domain::Data(|workload| workload.has("scan"), &OPERATIONS),
     order: TimeOrder::Needed,
     properties: Properties { counts: &[("scans", "wrong-scan")], ..Properties::DEFAULT },
-    check: |case, options| check(case, options, &Semantics::default()),
+    check: |history, context| check(history, context.options, &Semantics::default()),
 };
 
 const DELETE_RANGE: &str = "delete-range";
@@ -59,7 +59,7 @@ static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
 
 /// A write or delete that may have taken effect.
 struct Change<'o, 'r> {
-    operation: &'o RecordedOperation<'r>,
+    operation: &'o PairedOperation<'r>,
     /// The written value, or `None` for a delete.
     value: Option<&'r Datum>,
 }
@@ -78,33 +78,24 @@ impl Change<'_, '_> {
 /// A violation: its kind, the scan, and the change that the scan contradicts.
 struct Violation<'o, 'r> {
     kind: &'static str,
-    scan: &'o RecordedOperation<'r>,
-    change: Option<&'o RecordedOperation<'r>>,
+    scan: &'o PairedOperation<'r>,
+    change: Option<&'o PairedOperation<'r>>,
     /// A clause that describes what the scan returned.
     description: String,
 }
 
 /// Groups the changes by key, and checks every successful scan against the keys in its range.
-pub(crate) fn check(case: &Case, options: &CheckOptions, semantics: &Semantics) -> Verdict {
+pub(crate) fn check(history: &History<'_>, options: &CheckOptions, semantics: &Semantics) -> Verdict {
     let mut verdict = Verdict::new(CHECKER.name);
-    let Some(recording) = &case.recording else {
-        return verdict.unknown(
-            Reason::NotApplicable,
-            "This model needs a history of general operations and values, and the input has none.",
-        );
-    };
     if !options.real_time_writes && !options.siblings {
         let reason = "This model needs writes to be ordered by real time, but `real_time_writes` is off (for \
             example, because node clocks are skewed).";
         return verdict.unknown(Reason::NotApplicable, reason);
     }
 
-    let operations = match recording.operations() {
-        Ok(operations) => operations.all,
-        Err(error) => {
-            let problem = capitalized(&error.to_string());
-            return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
-        }
+    let operations = match per_key::all_operations(history) {
+        Ok(operations) => operations,
+        Err(why) => return verdict.inconclusive(why),
     };
     if !options.siblings {
         verdict
@@ -223,7 +214,7 @@ pub(crate) fn check(case: &Case, options: &CheckOptions, semantics: &Semantics) 
 }
 
 /// Groups the writes and deletes that may have taken effect by key.
-fn group_changes_by_key<'o, 'r>(operations: &'o [RecordedOperation<'r>]) -> BTreeMap<&'r str, Vec<Change<'o, 'r>>> {
+fn group_changes_by_key<'o, 'r>(operations: &'o [PairedOperation<'r>]) -> BTreeMap<&'r str, Vec<Change<'o, 'r>>> {
     let mut changes_by_key: BTreeMap<&str, Vec<Change<'_, '_>>> = BTreeMap::new();
     for operation in operations {
         let Some(key) = operation.key().and_then(Datum::as_name) else { continue };
@@ -245,7 +236,7 @@ fn group_changes_by_key<'o, 'r>(operations: &'o [RecordedOperation<'r>]) -> BTre
     changes_by_key
 }
 
-fn deleted_range<'r>(delete: &RecordedOperation<'r>) -> Option<RangeInclusive<&'r str>> {
+fn deleted_range<'r>(delete: &PairedOperation<'r>) -> Option<RangeInclusive<&'r str>> {
     Some(delete.key()?.as_name()?..=delete.argument().as_name()?).filter(|range| !range.is_empty())
 }
 
@@ -280,7 +271,7 @@ fn report_violations(violations: &[Violation<'_, '_>], verdict: &mut Verdict) {
 }
 
 /// Parses a scan's result as keys and values.
-pub(super) fn parse_rows<'r>(scan: &RecordedOperation<'r>) -> Option<Vec<(&'r str, &'r Datum)>> {
+pub(super) fn parse_rows<'r>(scan: &PairedOperation<'r>) -> Option<Vec<(&'r str, &'r Datum)>> {
     let row = |row: &'r Datum| match row.as_list()? {
         [key, value] => Some((key.as_name()?, value)),
         _ => None,
@@ -290,7 +281,7 @@ pub(super) fn parse_rows<'r>(scan: &RecordedOperation<'r>) -> Option<Vec<(&'r st
 
 /// Checks the number, order and prefix of a scan's rows.
 fn check_row_structure<'o, 'r>(
-    scan: &'o RecordedOperation<'r>,
+    scan: &'o PairedOperation<'r>,
     prefix: &str,
     limit: usize,
     rows: &[(&str, &Datum)],
@@ -314,7 +305,7 @@ fn check_row_structure<'o, 'r>(
 
 /// Returns a violation if the key cannot have had this value during the scan.
 fn check_row_value<'o, 'r>(
-    scan: &'o RecordedOperation<'r>,
+    scan: &'o PairedOperation<'r>,
     key: &str,
     value: &Datum,
     changes: &[Change<'o, 'r>],
@@ -341,7 +332,7 @@ fn check_row_value<'o, 'r>(
 
 /// Returns a violation if a row has a sibling that a client has replaced, or lacks a sibling that no client has replaced.
 fn check_siblings<'o, 'r>(
-    scan: &'o RecordedOperation<'r>,
+    scan: &'o PairedOperation<'r>,
     key: &'r str,
     values: &[Datum],
     changes: &[Change<'o, 'r>],

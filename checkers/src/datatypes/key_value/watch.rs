@@ -21,16 +21,15 @@ mod stalls;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::per_key::{self, operation_label};
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::history::History;
 use crate::history::event::{Function, Outcome, ProcessId};
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::registers::from_recording::register_function;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -51,7 +50,7 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
-    matches!(op.f(), "watch" | "final-watch") || register_function(op.f()).is_some()
+    matches!(op.f(), "watch" | "final-watch") || Function::of_register(op.f()).is_some()
 })]);
 
 /// The maximum number of steps of a cycle that an explanation lists.
@@ -64,7 +63,7 @@ pub(crate) fn is_watch(f: &str) -> bool {
 }
 
 /// Returns the events that a successful watch saw, or `None` if its result is not a list.
-pub(crate) fn events<'r>(watch: &RecordedOperation<'r>) -> Option<&'r [Datum]> {
+pub(crate) fn events<'r>(watch: &PairedOperation<'r>) -> Option<&'r [Datum]> {
     events_in(watch.result()?)
 }
 
@@ -72,22 +71,23 @@ fn events_in(result: &Datum) -> Option<&[Datum]> {
     result.get("log").unwrap_or(result).items().or_else(|| result.is_nil().then_some(&[]))
 }
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
     // The watches of an imported history may report deletes in another form than nil.
-    let records = case.recording.iter().flat_map(|recording| recording.client_records());
-    let mut seen = records.filter(|record| is_watch(&record.f)).filter_map(|record| events_in(&record.value)).flatten();
-    let reports_deletes = case.is_run() || seen.any(Datum::is_nil);
+    let records = history.client_events();
+    let mut seen =
+        records.filter(|record| is_watch(record.f())).filter_map(|record| events_in(record.value())).flatten();
+    let reports_deletes = context.is_run() || seen.any(Datum::is_nil);
 
-    let verdict = per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+    let verdict = per_key::check_each_key(CHECKER.name, history, |operations, verdict| {
         check_key(operations, verdict, reports_deletes)
     });
-    stalls::account_for_stalls(case, verdict)
+    stalls::account_for_stalls(history, context, verdict)
 }
 
 /// A change of the key: a write that took effect, or may have.
 struct Change<'o, 'r> {
     value: &'r Datum,
-    write: Option<&'o RecordedOperation<'r>>,
+    write: Option<&'o PairedOperation<'r>>,
     began: u32,
     /// The earliest position at which the change was acknowledged or seen.
     ended: u32,
@@ -96,14 +96,14 @@ struct Change<'o, 'r> {
     next: Option<Link<'o, 'r>>,
     previous: Option<Link<'o, 'r>>,
     /// The latest final watch that saw no change after this one.
-    final_watch: Option<&'o RecordedOperation<'r>>,
+    final_watch: Option<&'o PairedOperation<'r>>,
 }
 
 /// An observation by `watch` that the change with the index `other` is adjacent to a given change.
 #[derive(Clone, Copy)]
 struct Link<'o, 'r> {
     other: u32,
-    watch: &'o RecordedOperation<'r>,
+    watch: &'o PairedOperation<'r>,
 }
 
 /// Two watches that disagree about the successor or predecessor of a change.
@@ -125,10 +125,10 @@ struct Changes<'o, 'r> {
 }
 
 /// A violation: its kind, its explanation and the operations involved.
-type Violation<'o, 'r> = (&'static str, Vec<String>, Vec<&'o RecordedOperation<'r>>);
+type Violation<'o, 'r> = (&'static str, Vec<String>, Vec<&'o PairedOperation<'r>>);
 
 /// Links the writes of one key in the order in which watches saw them, and checks that order.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports_deletes: bool) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, reports_deletes: bool) -> Verdict {
     let deletes: Vec<_> = possible_operations(operations, Function::Delete).collect();
     let (all, mut numbers) = match number_writes(operations) {
         Ok(writes) => writes,
@@ -240,7 +240,7 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, reports
 }
 
 /// Describes an event that matches no write and may stand for `delete`.
-fn describe_unmatched_event(delete: &RecordedOperation<'_>, event: &Datum) -> String {
+fn describe_unmatched_event(delete: &PairedOperation<'_>, event: &Datum) -> String {
     format!(
         "{} deleted the key, and a watch saw {event}, which no client wrote. If that event is a delete, record \
              it as nil.",
@@ -249,8 +249,8 @@ fn describe_unmatched_event(delete: &RecordedOperation<'_>, event: &Datum) -> St
 }
 
 /// Whether the operation is a watch or a register operation.
-fn has_known_function(operation: &RecordedOperation<'_>) -> bool {
-    is_watch(operation.f()) || register_function(operation.f()).is_some()
+fn has_known_function(operation: &PairedOperation<'_>) -> bool {
+    is_watch(operation.f()) || Function::of_register(operation.f()).is_some()
 }
 
 /// Returns the verdict for one key, given its violations and how much the watches saw.
@@ -279,7 +279,7 @@ fn conclude(violations: &[Violation<'_, '_>], links: u64, seen: u64, processes: 
 }
 
 /// Records that the final watch `watch` stopped at `change`, unless a later one did too.
-fn record_final_watch<'o, 'r>(change: &mut Change<'o, 'r>, watch: &'o RecordedOperation<'r>) {
+fn record_final_watch<'o, 'r>(change: &mut Change<'o, 'r>, watch: &'o PairedOperation<'r>) {
     if change.final_watch.is_none_or(|other| other.began < watch.began) {
         change.final_watch = Some(watch);
     }
@@ -288,7 +288,7 @@ fn record_final_watch<'o, 'r>(change: &mut Change<'o, 'r>, watch: &'o RecordedOp
 /// Returns a change for each write that may have taken effect, and the index of each value.
 /// The error describes a value that was written twice.
 fn number_writes<'o, 'r>(
-    operations: &'o [RecordedOperation<'r>],
+    operations: &'o [PairedOperation<'r>],
 ) -> Result<(Vec<Change<'o, 'r>>, BTreeMap<&'r Datum, u32>), String> {
     let mut all: Vec<Change<'_, '_>> = Vec::new();
     let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::new();
@@ -315,18 +315,18 @@ fn number_writes<'o, 'r>(
 
 /// Returns the operations with the function `f` that may have taken effect.
 fn possible_operations<'o, 'r>(
-    operations: &'o [RecordedOperation<'r>],
+    operations: &'o [PairedOperation<'r>],
     f: Function,
-) -> impl Iterator<Item = &'o RecordedOperation<'r>> {
+) -> impl Iterator<Item = &'o PairedOperation<'r>> {
     operations
         .iter()
-        .filter(move |operation| operation.outcome != Outcome::Fail && register_function(operation.f()) == Some(f))
+        .filter(move |operation| operation.outcome != Outcome::Fail && Function::of_register(operation.f()) == Some(f))
 }
 
 /// Explains a watch that saw a value before its write began.
 fn explain_read_before_write<'o, 'r>(
-    watch: &'o RecordedOperation<'r>,
-    write: &'o RecordedOperation<'r>,
+    watch: &'o PairedOperation<'r>,
+    write: &'o PairedOperation<'r>,
     seen: &Datum,
 ) -> Violation<'o, 'r> {
     let saw = format!("{} saw {seen}.", capitalized(&operation_label(watch)));
@@ -336,16 +336,16 @@ fn explain_read_before_write<'o, 'r>(
 }
 
 /// Explains a watch that saw a value that its process had already seen.
-fn explain_repeated<'o, 'r>(watch: &'o RecordedOperation<'r>, seen: &Datum) -> Violation<'o, 'r> {
+fn explain_repeated<'o, 'r>(watch: &'o PairedOperation<'r>, seen: &Datum) -> Violation<'o, 'r> {
     let again =
         format!("{} saw {seen}, which the same process had already seen.", capitalized(&operation_label(watch)));
     ("repeated", vec![again], vec![watch])
 }
 
 /// Returns an event whose value no client tried to write.
-fn find_unmatched_event<'r>(operations: &[RecordedOperation<'r>]) -> Option<&'r Datum> {
-    let writes = operations.iter().filter(|operation| register_function(operation.f()) == Some(Function::Write));
-    let written: BTreeSet<&Datum> = writes.map(RecordedOperation::argument).collect();
+fn find_unmatched_event<'r>(operations: &[PairedOperation<'r>]) -> Option<&'r Datum> {
+    let writes = operations.iter().filter(|operation| Function::of_register(operation.f()) == Some(Function::Write));
+    let written: BTreeSet<&Datum> = writes.map(PairedOperation::argument).collect();
 
     let watches = operations.iter().filter(|operation| is_watch(operation.f()));
     watches.filter_map(events).flatten().find(|event| !written.contains(event))
@@ -353,12 +353,12 @@ fn find_unmatched_event<'r>(operations: &[RecordedOperation<'r>]) -> Option<&'r 
 
 /// Describes a value that was seen but definitely not written.
 fn explain_unwritten<'o, 'r>(
-    operations: &'o [RecordedOperation<'r>],
-    watch: &'o RecordedOperation<'r>,
+    operations: &'o [PairedOperation<'r>],
+    watch: &'o PairedOperation<'r>,
     seen: &Datum,
 ) -> Violation<'o, 'r> {
     let saw = format!("{} saw {seen}.", capitalized(&operation_label(watch)));
-    let has_value = |operation: &&RecordedOperation<'_>| !is_watch(operation.f()) && operation.argument() == seen;
+    let has_value = |operation: &&PairedOperation<'_>| !is_watch(operation.f()) && operation.argument() == seen;
     match operations.iter().find(|operation| has_value(operation) && operation.outcome == Outcome::Fail) {
         Some(failed) => {
             let failure = format!("The only write of {seen}, by {}, definitely failed.", operation_label(failed));
@@ -369,7 +369,7 @@ fn explain_unwritten<'o, 'r>(
 }
 
 impl<'o, 'r> Change<'o, 'r> {
-    fn new(value: &'r Datum, write: Option<&'o RecordedOperation<'r>>, began: u32, ended: u32) -> Change<'o, 'r> {
+    fn new(value: &'r Datum, write: Option<&'o PairedOperation<'r>>, began: u32, ended: u32) -> Change<'o, 'r> {
         Change { value, write, began, ended, is_seen: false, next: None, previous: None, final_watch: None }
     }
 }
@@ -388,7 +388,7 @@ struct Run {
 
 impl<'o, 'r> Changes<'o, 'r> {
     /// Records that a watch saw `after` immediately after `before`.
-    fn link_changes(&mut self, before: u32, after: u32, watch: &'o RecordedOperation<'r>) {
+    fn link_changes(&mut self, before: u32, after: u32, watch: &'o PairedOperation<'r>) {
         self.links += 1;
         for (change, other, is_after) in [(before, after, true), (after, before, false)] {
             let of_change = &mut self.all[change as usize];
@@ -500,7 +500,7 @@ impl<'o, 'r> Changes<'o, 'r> {
     }
 
     /// Returns a clause that describes the latest start in a run, and the operation.
-    fn describe_start(&self, run: Run) -> (String, Option<&'o RecordedOperation<'r>>) {
+    fn describe_start(&self, run: Run) -> (String, Option<&'o PairedOperation<'r>>) {
         let change = &self.all[run.began.1 as usize];
         if run.is_watch {
             let watch = change.final_watch.expect("the run ends with a final watch");

@@ -12,11 +12,12 @@ use super::operations::{
     LockOperations, ValueRole, acquires, counts_tokens, is_lock_workload, key_by_lock, lock_operations,
 };
 use super::search::search;
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::per_key;
+use crate::history::History;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::Process;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::search::frontier::Ended;
 use crate::util::text::{capitalized, counted, format_seconds, listed};
 use crate::verdict::options::CheckOptions;
@@ -27,11 +28,11 @@ use crate::verdict::{Judgement, Verdict};
 /// does not apply.
 pub(super) fn check_locks(
     name: &str,
-    case: &Case,
-    options: &CheckOptions,
-    rules: impl Fn(&[RecordedOperation<'_>], &LockOperations<'_, '_>, &mut Verdict) -> Result<Rules, String>,
+    history: &History<'_>,
+    context: &Context<'_>,
+    rules: impl Fn(&[PairedOperation<'_>], &LockOperations<'_, '_>, &mut Verdict) -> Result<Rules, String>,
 ) -> Verdict {
-    check_each_lock(name, case, |operations, lock_ops, mut verdict| {
+    check_each_lock(name, history, context, |operations, lock_ops, mut verdict| {
         let acquires = lock_ops.all.iter().filter(|op| op.acquires && op.ended().is_some()).count() as u64;
         let indeterminate = lock_ops.all.iter().filter(|op| op.ended().is_none()).count() as u64;
         verdict.count("acquires", acquires);
@@ -48,9 +49,9 @@ pub(super) fn check_locks(
             Err(reason) => return verdict.unknown(Reason::NotApplicable, reason),
         };
 
-        let mut verdict = check_lock(lock_ops, rules, verdict, options);
+        let mut verdict = check_lock(lock_ops, rules, verdict, context.options);
         let is_idle = verdict.evidence.contains_key(per_key::IDLE_KEYS);
-        if is_idle && case.is_run() && rules.is_exclusive && was_refused_while_held(operations, lock_ops) {
+        if is_idle && context.is_run() && rules.is_exclusive && was_refused_while_held(operations, lock_ops) {
             verdict.evidence.remove(per_key::IDLE_KEYS);
             verdict.explanation.clear();
             return verdict
@@ -62,7 +63,7 @@ pub(super) fn check_locks(
 
 /// Whether an acquire failed during the first hold of a lock, when its success would have been a
 /// violation. A run may retire a lock before that hold ends.
-fn was_refused_while_held(operations: &[RecordedOperation<'_>], lock_ops: &LockOperations<'_, '_>) -> bool {
+fn was_refused_while_held(operations: &[PairedOperation<'_>], lock_ops: &LockOperations<'_, '_>) -> bool {
     let Some(grant) = lock_ops.all.iter().find(|op| op.acquires && op.ended().is_some()) else { return false };
     let release = lock_ops.all.iter().find(|op| !op.acquires && op.owner == grant.owner);
     let until = release.map_or(u32::MAX, |release| release.operation.began);
@@ -74,25 +75,19 @@ fn was_refused_while_held(operations: &[RecordedOperation<'_>], lock_ops: &LockO
 /// Calls `check` with the operations on each lock of a case.
 pub(super) fn check_each_lock(
     name: &str,
-    case: &Case,
-    check: impl Fn(&[RecordedOperation<'_>], &LockOperations<'_, '_>, Verdict) -> Verdict,
+    history: &History<'_>,
+    context: &Context<'_>,
+    check: impl Fn(&[PairedOperation<'_>], &LockOperations<'_, '_>, Verdict) -> Verdict,
 ) -> Verdict {
-    let Some(recording) = &case.recording else { return per_key::check_each_key(name, case, |_, verdict| verdict) };
-    if recording.no_real_time {
+    if !history.has_real_time() {
         return Verdict::new(name)
             .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
-    let value_role = ValueRole::of(recording);
-    let counts_tokens = (case.is_run() || is_lock_workload(recording)) && counts_tokens(recording);
-    let check_case = |case: &Case| {
-        per_key::check_each_key(name, case, |operations, verdict| {
-            check(operations, &lock_operations(operations, value_role, counts_tokens), verdict)
-        })
-    };
-    match key_by_lock(recording, value_role) {
-        std::borrow::Cow::Borrowed(_) => check_case(case),
-        std::borrow::Cow::Owned(recording) => check_case(&Case { recording: Some(recording), ..Case::default() }),
-    }
+    let value_role = ValueRole::of(history);
+    let counts_tokens = (context.is_run() || is_lock_workload(history)) && counts_tokens(history);
+    per_key::check_each_key(name, &key_by_lock(history, value_role), |operations, verdict| {
+        check(operations, &lock_operations(operations, value_role, counts_tokens), verdict)
+    })
 }
 
 /// Checks the operations on one lock, first by interval analysis and then, if that is inconclusive,
@@ -206,7 +201,7 @@ fn format_owner(lock_ops: &LockOperations<'_, '_>, op: usize) -> String {
 }
 
 /// Formats a time such as `since 1.200 s (op 3)` or `since op 3`.
-fn format_time(preposition: &str, time: Option<u64>, operation: &RecordedOperation<'_>) -> String {
+fn format_time(preposition: &str, time: Option<u64>, operation: &PairedOperation<'_>) -> String {
     let index = operation.index();
     time.map_or_else(
         || format!("{preposition} {index}"),
@@ -214,8 +209,6 @@ fn format_time(preposition: &str, time: Option<u64>, operation: &RecordedOperati
     )
 }
 
-/// Formats a duration. The unit is spelled out because [`crate::selection::relabel`] treats `1.200
-/// s` as a timestamp and subtracts the start of the history from it.
 fn format_duration(nanoseconds: u64) -> String {
     timestamp(nanoseconds, 3) + " seconds"
 }

@@ -13,10 +13,11 @@ use super::check::check_each_lock;
 use super::holders::{Rules, Violation, analyze};
 use super::operations::{self, LockOperation, LockOperations, Numbers};
 use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::history::History;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -35,21 +36,23 @@ pub(crate) const CHECKER: Checker = Checker {
 
 /// Whether the history has lock operations that return fencing tokens.
 fn applies(workload: &Workload<'_>) -> bool {
-    operations::applies(workload.recording) && operations::numbers(workload.recording) == Numbers::Tokens
+    operations::applies(workload.history) && operations::numbers(workload.history) == Numbers::Tokens
 }
 
 /// Returns an `unknown` verdict for a history whose default models omit this model, although its numbers may be tokens.
 /// Without it, more decreases would turn a violation into a pass.
 pub fn doubt_fencing_tokens(case: &Case) -> Option<Verdict> {
-    let recording = case.recording.as_ref().filter(|recording| operations::applies(recording))?;
+    let history = case.to_history();
     let reason = "The numbers that the acquires return often decrease. If they are fencing tokens, add `--model fenced-lock`. \
                   If they are IDs, name the model of the lock, as in `--model mutex`.";
-    (operations::numbers(recording) == Numbers::Ambiguous)
+    (operations::applies(&history) && operations::numbers(&history) == Numbers::Ambiguous)
         .then(|| Verdict::new(CHECKER.name).unknown(Reason::Ambiguous, reason))
 }
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    check_each_lock(CHECKER.name, case, |_, lock_ops, verdict| check_key(lock_ops, case.is_run(), verdict))
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    check_each_lock(CHECKER.name, history, context, |_, lock_ops, verdict| {
+        check_key(lock_ops, context.is_run(), verdict)
+    })
 }
 
 /// Returns the pairs of acquires that got the same token, unless the second may have re-entered the lock.

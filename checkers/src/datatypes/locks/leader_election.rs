@@ -13,16 +13,16 @@
 use std::collections::BTreeMap;
 
 use super::operations::{self, find_field, matches_name};
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary, is_one_of, normalized_name};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing, per_key};
+use crate::history::History;
 use crate::history::event::{EventType, Outcome};
+use crate::history::operation::PairedOperation;
+use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::recording::{Process, Recording};
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -67,13 +67,13 @@ const LEADER_FIELDS: [&str; 4] = ["leader", "leaderid", "master", "primary"];
 const TERM_FIELDS: [&str; 6] = ["term", "epoch", "ballot", "view", "generation", "raftterm"];
 
 fn applies(workload: &Workload<'_>) -> bool {
-    let recording = workload.recording;
+    let history = workload.history;
     // Also select this model for leaders without terms, so that it can explain the problem.
-    reports_terms(recording) || (!operations::applies(recording) && has_only_leader_functions(recording))
+    reports_terms(history) || (!operations::applies(history) && has_only_leader_functions(history))
 }
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_key)
+fn check(history: &History<'_>, _: &Context<'_>) -> Verdict {
+    per_key::check_each_key(CHECKER.name, history, check_key)
 }
 
 fn is_become_leader_function(f: &str) -> bool {
@@ -81,13 +81,13 @@ fn is_become_leader_function(f: &str) -> bool {
 }
 
 /// Whether a recording has only leader functions, and reports a leader with its term.
-fn reports_terms(recording: &Recording) -> bool {
+fn reports_terms(history: &History<'_>) -> bool {
     let is_known = |f: &str| {
         let ends = matches_name(f, "stepdown") || matches_name(f, "resign");
         ends || is_become_leader_function(f) || QUERY_FUNCTIONS.iter().any(|name| matches_name(f, name))
     };
     // Most other histories fail this test within a few records.
-    if !recording.client_records().all(|record| is_known(&record.f)) {
+    if !history.client_events().all(|record| is_known(record.f())) {
         return false;
     }
     let in_map = |value: &Datum| {
@@ -99,7 +99,7 @@ fn reports_terms(recording: &Recording) -> bool {
             || (is_become_leader_function(f) && (value.as_int().is_some() || find_field(value, &TERM_FIELDS).is_some()))
             || (!matches_name(f, "read") && parse_term_and_leader(value).is_some())
     };
-    recording.client_records().any(|record| record.kind != EventType::Fail && is_report(&record.value, &record.f))
+    history.client_events().any(|record| record.kind() != EventType::Fail && is_report(record.value(), record.f()))
 }
 
 /// Whether a map has a leader field, even a nil one.
@@ -120,9 +120,9 @@ pub(super) fn is_field(name: &str) -> bool {
 }
 
 /// Whether the names of all functions in a recording refer to leaders.
-fn has_only_leader_functions(recording: &Recording) -> bool {
-    recording.client_records().next().is_some_and(|record| is_leader_function(&record.f))
-        && recording.client_records().all(|record| is_leader_function(&record.f))
+fn has_only_leader_functions(history: &History<'_>) -> bool {
+    history.client_events().next().is_some_and(|record| is_leader_function(record.f()))
+        && history.client_events().all(|record| is_leader_function(record.f()))
 }
 
 /// Whether a map declares that its node is the leader.
@@ -148,17 +148,17 @@ struct Report<'o, 'r> {
     /// Whether the leader is identified by the reporting process instead of a node name.
     is_process: bool,
     /// The operation that made the report.
-    by: &'o RecordedOperation<'r>,
+    by: &'o PairedOperation<'r>,
 }
 
 /// Extracts the leader and term that an operation reports, if it reports both.
-fn parse_report<'o, 'r>(operation: &'o RecordedOperation<'r>) -> Option<Report<'o, 'r>> {
+fn parse_report<'o, 'r>(operation: &'o PairedOperation<'r>) -> Option<Report<'o, 'r>> {
     // A logged event has no invocation, and its value is taken as fact.
     let is_event = operation.outcome == Outcome::Info
-        && operation.completion.is_some_and(|completion| std::ptr::eq(completion, operation.invocation));
+        && operation.completion().is_some_and(|completion| completion.position == operation.invocation().position);
     let value = match operation.result() {
         Some(result) => result,
-        None if is_event => &operation.invocation.value,
+        None if is_event => operation.invocation().value(),
         None => return None,
     };
 
@@ -184,7 +184,10 @@ fn parse_report<'o, 'r>(operation: &'o RecordedOperation<'r>) -> Option<Report<'
     if !(is_become_leader_function(operation.f()) || has_leader_role(value)) || names_a_leader(value) {
         return None;
     }
-    let node = operation.completion.and_then(|record| record.node.as_deref()).or(operation.invocation.node.as_deref());
+    let node = operation
+        .completion()
+        .and_then(|record| record.node().map(|node| &**node))
+        .or(operation.invocation().node().map(|node| &**node));
     let leader = match (node, operation.process()) {
         (Some(node), _) => node.to_owned(),
         (None, Process::Unnamed) => return None,
@@ -194,7 +197,7 @@ fn parse_report<'o, 'r>(operation: &'o RecordedOperation<'r>) -> Option<Report<'
 }
 
 /// Checks that all reports of each term name the same leader.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let mut reports: Vec<Report<'_, '_>> = operations.iter().filter_map(parse_report).collect();
     // Processes cannot be matched to nodes, so use only node names if there are any.
     if reports.iter().any(|report| !report.is_process) {

@@ -13,11 +13,11 @@
 use super::check::check_locks;
 use super::holders::Rules;
 use super::operations;
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary, is_one_of};
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::history::History;
 use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
 
 /// The `mutex` model.
 pub(crate) const CHECKER: Checker = Checker {
@@ -27,7 +27,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Dijkstra, Solution of a problem in concurrent programming control, 1965; Kingsbury, Knossos: model/mutex",
     domain: Domain::Exclusive {
         vocabulary: &OPERATIONS,
-        applies: |workload| operations::applies(workload.recording),
+        applies: |workload| operations::applies(workload.history),
         compatible: &[],
     },
     order: TimeOrder::Needed,
@@ -45,8 +45,8 @@ pub(super) static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| 
     matches!(op.f(), "acquire" | "release") || [acquires, releases, others].iter().any(|names| is_one_of(op, names))
 })]);
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    check_locks(CHECKER.name, case, options, |_, _, verdict| {
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    check_locks(CHECKER.name, history, context, |_, _, verdict| {
         verdict.assumptions.push("The lock is exclusive, not a semaphore with several permits.".to_owned());
         Ok(Rules { is_exclusive: true, is_reentrant: false, permits: 1 })
     })

@@ -21,10 +21,13 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::history::History;
+use crate::history::columns::EventView;
 use crate::history::event::{EventType, Outcome};
+use crate::history::operation::PairedOperation;
+use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::recording::{Process, Record, Recording};
+use crate::history::recording::pairing::OperationFields;
 
 const ACQUIRE_FUNCTIONS: [&str; 13] = [
     "acquire",
@@ -104,20 +107,20 @@ pub(crate) fn named_lock(argument: &Datum) -> Option<&Datum> {
 }
 
 /// Whether a recording consists only of lock operations.
-pub(super) fn applies(recording: &Recording) -> bool {
+pub(super) fn applies(history: &History<'_>) -> bool {
     let is_known = |f: &str| acquires(f).is_some() || is_one_of(f, &IGNORED_FUNCTIONS);
     // Most other histories fail this test at their first record.
-    recording.client_records().all(|record| is_known(&record.f) || is_lock_read(record))
-        && recording.client_records().any(|record| acquires(&record.f) == Some(true))
+    history.client_events().all(|record| is_known(record.f()) || is_lock_read(record))
+        && history.client_events().any(|record| acquires(record.f()) == Some(true))
 }
 
-fn is_lock_read(record: &Record) -> bool {
-    &*record.f == "read" && record.key.is_some()
+fn is_lock_read(record: EventView<'_>) -> bool {
+    record.f() == "read" && record.key().is_some()
 }
 
 /// Whether the recording is from the `lock` workload, which ends with a read of each lock.
-pub(crate) fn is_lock_workload(recording: &Recording) -> bool {
-    applies(recording) && recording.client_records().any(is_lock_read)
+pub(crate) fn is_lock_workload(history: &History<'_>) -> bool {
+    applies(history) && history.client_events().any(is_lock_read)
 }
 
 /// The entry of a map that has one of these names.
@@ -147,7 +150,7 @@ fn as_plain_value(value: &Datum) -> Option<&Datum> {
 
 impl ValueRole {
     /// Infers the meaning of a recording's plain values.
-    pub(super) fn of(recording: &Recording) -> ValueRole {
+    pub(super) fn of(history: &History<'_>) -> ValueRole {
         let mut uses: BTreeMap<&Datum, Uses<'_>> = BTreeMap::new();
         let mut first_values: BTreeMap<&Process, &Datum> = BTreeMap::new();
         let mut retired: BTreeSet<&Process> = BTreeSet::new();
@@ -159,24 +162,24 @@ impl ValueRole {
         let mut has_owners = false;
         let mut has_ids = false;
 
-        for record in recording.client_records() {
-            let Some(acquires) = acquires(&record.f) else { continue };
-            if record.kind == EventType::Info {
-                retired.insert(&record.process);
+        for record in history.client_events() {
+            let Some(acquires) = acquires(record.f()) else { continue };
+            if record.kind() == EventType::Info {
+                retired.insert(record.process());
             }
-            if record.kind != EventType::Invoke {
-                has_owners |= find_field(&record.value, &OWNER_FIELDS).is_some();
-                has_ids |= find_field(&record.value, &["uid", "requestid"]).is_some();
+            if record.kind() != EventType::Invoke {
+                has_owners |= find_field(record.value(), &OWNER_FIELDS).is_some();
+                has_ids |= find_field(record.value(), &["uid", "requestid"]).is_some();
                 continue;
             }
 
-            let Some(value) = as_plain_value(&record.value) else { continue };
+            let Some(value) = as_plain_value(record.value()) else { continue };
             all_numbers &= value.as_int().is_some();
-            calls_lock |= matches_name(&record.f, "lock") || matches_name(&record.f, "unlock");
-            process_uses_several_values |= *first_values.entry(&record.process).or_insert(value) != value;
-            let usage = uses.entry(value).or_insert(Uses { last: &record.process, acquires: false, releases: false });
-            processes_share_value |= usage.last != &record.process && !retired.contains(usage.last);
-            usage.last = &record.process;
+            calls_lock |= matches_name(record.f(), "lock") || matches_name(record.f(), "unlock");
+            process_uses_several_values |= *first_values.entry(record.process()).or_insert(value) != value;
+            let usage = uses.entry(value).or_insert(Uses { last: record.process(), acquires: false, releases: false });
+            processes_share_value |= usage.last != record.process() && !retired.contains(usage.last);
+            usage.last = record.process();
             value_acquired_twice |= acquires && usage.acquires;
             usage.acquires |= acquires;
             usage.releases |= !acquires;
@@ -215,35 +218,35 @@ struct Uses<'r> {
 }
 
 /// Returns the recording with lock names as keys, if its values name locks.
-pub(super) fn key_by_lock(recording: &Recording, value_role: ValueRole) -> Cow<'_, Recording> {
+pub(super) fn key_by_lock<'h>(history: &'h History<'h>, value_role: ValueRole) -> Cow<'h, History<'h>> {
     // Take the lock from the argument. A result may name something else, such as the key that etcd
     // creates for the holder.
-    let has_invocations = recording.client_records().any(|record| record.kind == EventType::Invoke);
-    let lock = |record: &Record| {
-        let is_request = record.kind == EventType::Invoke || !has_invocations;
-        let in_map = find_field(&record.value, &LOCK_FIELDS);
+    let has_invocations = history.client_events().any(|record| record.kind() == EventType::Invoke);
+    let lock = |record: EventView<'_>| {
+        let is_request = record.kind() == EventType::Invoke || !has_invocations;
+        let in_map = find_field(record.value(), &LOCK_FIELDS);
         if !is_request {
             return None;
         }
-        in_map.or_else(|| if value_role == ValueRole::Locks { as_plain_value(&record.value) } else { None }).cloned()
+        in_map.or_else(|| if value_role == ValueRole::Locks { as_plain_value(record.value()) } else { None }).cloned()
     };
-    let is_request = |record: &&Record| record.key.is_none() && acquires(&record.f).is_some();
-    if !recording.client_records().filter(is_request).any(|record| lock(record).is_some()) {
-        return Cow::Borrowed(recording);
+    let is_request = |record: &EventView<'_>| record.key().is_none() && acquires(record.f()).is_some();
+    if !history.client_events().filter(is_request).any(|record| lock(record).is_some()) {
+        return Cow::Borrowed(history);
     }
-    let mut recording = recording.clone();
-    for record in recording.records.iter_mut().filter(|record| record.process.is_client()) {
-        if record.key.is_none() {
-            record.key = lock(record);
+    Cow::Owned(history.edited(|columns| {
+        for event in history.client_events().filter(|event| event.key().is_none()) {
+            if let Some(lock) = lock(event) {
+                columns.set_key(event.position, &lock);
+            }
         }
-    }
-    Cow::Owned(recording)
+    }))
 }
 
 /// An acquire or release that took effect, or may have.
 #[derive(Clone, Debug)]
 pub(super) struct LockOperation<'o, 'r> {
-    pub(super) operation: &'o RecordedOperation<'r>,
+    pub(super) operation: &'o PairedOperation<'r>,
     pub(super) acquires: bool,
     /// The index in [`LockOperations::owners`].
     pub(super) owner: u32,
@@ -275,7 +278,7 @@ pub(super) struct LockOperations<'o, 'r> {
 }
 
 /// Whether a successful operation's result reports a refusal.
-pub(crate) fn is_refused(operation: &RecordedOperation<'_>) -> bool {
+pub(crate) fn is_refused<'r>(operation: &impl OperationFields<'r>) -> bool {
     let is_no = |value: &Datum| *value == Datum::Bool(false);
     let is_refusal = |value: &Datum| value.as_name().is_some_and(|name| is_one_of(name, &REFUSALS));
     operation.result().is_some_and(|result| {
@@ -286,14 +289,14 @@ pub(crate) fn is_refused(operation: &RecordedOperation<'_>) -> bool {
 }
 
 /// Returns the owner that an operation's result or argument names, if any.
-fn owner<'r>(operation: &RecordedOperation<'r>, value_role: ValueRole) -> Option<&'r Datum> {
-    let in_map = operation.completion.and_then(|record| find_field(&record.value, &OWNER_FIELDS));
+fn owner<'r>(operation: &PairedOperation<'r>, value_role: ValueRole) -> Option<&'r Datum> {
+    let in_map = operation.completion().and_then(|record| find_field(record.value(), &OWNER_FIELDS));
     let in_map = in_map.or_else(|| find_field(operation.argument(), &OWNER_FIELDS));
     in_map.or_else(|| if value_role == ValueRole::Owners { as_plain_value(operation.argument()) } else { None })
 }
 
 /// Returns the number of permits that an operation acquires or releases. The default is 1.
-fn permits(operation: &RecordedOperation<'_>, value_role: ValueRole) -> u64 {
+fn permits(operation: &PairedOperation<'_>, value_role: ValueRole) -> u64 {
     let in_map =
         find_field(operation.argument(), &PERMIT_FIELDS).or_else(|| find_field(operation.result()?, &PERMIT_FIELDS));
     let permits =
@@ -302,14 +305,14 @@ fn permits(operation: &RecordedOperation<'_>, value_role: ValueRole) -> u64 {
 }
 
 /// Returns an integer result that differs from the argument.
-fn number(operation: &RecordedOperation<'_>) -> Option<i64> {
+fn number(operation: &PairedOperation<'_>) -> Option<i64> {
     let result = operation.result()?;
     if operation.argument() == result { None } else { result.as_int() }
 }
 
 /// Whether all integer results that differ from their arguments are 0 or 1, and therefore mean
 /// failure or success.
-fn are_booleans(operations: &[RecordedOperation<'_>]) -> bool {
+fn are_booleans(operations: &[PairedOperation<'_>]) -> bool {
     operations.iter().filter_map(number).all(|number| number == 0 || number == 1)
 }
 
@@ -318,10 +321,10 @@ fn are_booleans(operations: &[RecordedOperation<'_>]) -> bool {
 ///
 /// The exception is a custom workload that uses 0 as a refusal: no acquire returns a number other
 /// than 0 or 1, and a release returns 0 or a client does not release the lock after it received 0.
-pub(super) fn counts_tokens(recording: &Recording) -> bool {
+pub(super) fn counts_tokens(history: &History<'_>) -> bool {
     let mut received_zero = BTreeSet::new();
     let mut zero_is_refusal = false;
-    for operation in recording.operations().unwrap_or_default().all {
+    for operation in history.operations() {
         let Some(acquires) = acquires(operation.f()) else { continue };
         let holder = (operation.key(), operation.process());
         zero_is_refusal |= received_zero.remove(&holder) && (acquires || operation.outcome == Outcome::Fail);
@@ -338,7 +341,7 @@ pub(super) fn counts_tokens(recording: &Recording) -> bool {
 
 /// Returns an acquire's token, from a map or a non-boolean number. Hazelcast's invalid fence, 0, is
 /// not a token.
-fn token(operation: &RecordedOperation<'_>, are_booleans: bool) -> Option<i64> {
+fn token(operation: &PairedOperation<'_>, are_booleans: bool) -> Option<i64> {
     let result = operation.result()?;
     match find_field(result, &TOKEN_FIELDS) {
         Some(token) => token.as_int().filter(|token| *token > 0 || find_field(result, &["fence"]).is_none()),
@@ -356,15 +359,15 @@ pub(super) enum Numbers {
     Ambiguous,
 }
 
-pub(super) fn numbers(recording: &Recording) -> Numbers {
-    let Ok(operations) = recording.operations() else { return Numbers::None };
-    let acquire_operations = operations.all.iter().filter(|operation| acquires(operation.f()) == Some(true));
-    let are_known = is_lock_workload(recording) && counts_tokens(recording);
-    let are_booleans = !are_known && are_booleans(&operations.all);
+pub(super) fn numbers(history: &History<'_>) -> Numbers {
+    let operations: Vec<_> = history.operations().collect();
+    let acquire_operations = operations.iter().filter(|operation| acquires(operation.f()) == Some(true));
+    let are_known = is_lock_workload(history) && counts_tokens(history);
+    let are_booleans = !are_known && are_booleans(&operations);
     let tokens: Vec<i64> = acquire_operations.clone().filter_map(|operation| token(operation, are_booleans)).collect();
     let has_token_field = acquire_operations
         .clone()
-        .filter_map(RecordedOperation::result)
+        .filter_map(PairedOperation::result)
         .any(|result| find_field(result, &TOKEN_FIELDS).is_some());
 
     // Each lock may have its own counter.
@@ -385,7 +388,7 @@ const IDS_MIN: usize = 12;
 /// Extracts the acquires and releases from the operations on one lock. If `counts_tokens` is set,
 /// the results 0 and 1 are never booleans.
 pub(super) fn lock_operations<'o, 'r>(
-    operations: &'o [RecordedOperation<'r>],
+    operations: &'o [PairedOperation<'r>],
     value_role: ValueRole,
     counts_tokens: bool,
 ) -> LockOperations<'o, 'r> {
@@ -399,7 +402,7 @@ pub(super) fn lock_operations<'o, 'r>(
     let has_named_owners = !next_owner.is_empty();
 
     let are_booleans = !counts_tokens && are_booleans(operations);
-    let returned_zero = |operation: &RecordedOperation<'_>| are_booleans && number(operation) == Some(0);
+    let returned_zero = |operation: &PairedOperation<'_>| are_booleans && number(operation) == Some(0);
     let mut lock_ops = LockOperations { has_named_owners, ..LockOperations::default() };
     let mut numbers: BTreeMap<(Option<&Datum>, Option<&Process>), u32> = BTreeMap::new();
     for operation in operations {

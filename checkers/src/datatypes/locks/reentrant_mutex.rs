@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 use super::check::check_locks;
 use super::holders::Rules;
 use super::operations::{self, ValueRole, key_by_lock, lock_operations};
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
-use crate::history::recording::{Process, Recording};
+use crate::history::History;
+use crate::history::recording::Process;
 use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
 
 /// The `reentrant-mutex` model.
 pub(crate) const CHECKER: Checker = Checker {
@@ -27,20 +27,22 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 fn applies(workload: &Workload<'_>) -> bool {
-    operations::applies(workload.recording) && has_reentry(workload.recording)
+    operations::applies(workload.history) && has_reentry(workload.history)
 }
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    check_locks(CHECKER.name, case, options, |_, _, _| Ok(Rules { is_exclusive: true, is_reentrant: true, permits: 1 }))
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    check_locks(CHECKER.name, history, context, |_, _, _| {
+        Ok(Rules { is_exclusive: true, is_reentrant: true, permits: 1 })
+    })
 }
 
 /// Whether an owner acquired a lock again before it began to release it.
-fn has_reentry(recording: &Recording) -> bool {
-    let value_role = ValueRole::of(recording);
-    let recording = key_by_lock(recording, value_role);
-    let Ok(operations) = recording.operations() else { return false };
+fn has_reentry(history: &History<'_>) -> bool {
+    let value_role = ValueRole::of(history);
+    let history = key_by_lock(history, value_role);
+    let operations: Vec<_> = history.operations().collect();
     let mut operations_by_lock = BTreeMap::new();
-    for operation in operations.all {
+    for operation in operations {
         operations_by_lock.entry(operation.key().cloned()).or_insert_with(Vec::new).push(operation);
     }
     operations_by_lock.values().any(|operations| {

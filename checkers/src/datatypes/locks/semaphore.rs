@@ -11,14 +11,13 @@
 use super::check::check_locks;
 use super::holders::{Rules, analyze};
 use super::operations::{self, LockOperations, ValueRole, acquires, find_field, matches_name};
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
-use crate::history::recording::Recording;
+use crate::history::History;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
 
 /// The `semaphore` model.
 pub(crate) const CHECKER: Checker = Checker {
@@ -33,18 +32,18 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 fn applies(workload: &Workload<'_>) -> bool {
-    operations::applies(workload.recording) && has_permits(workload.recording)
+    operations::applies(workload.history) && has_permits(workload.history)
 }
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let declared = case.recording.as_ref().and_then(declared_permits);
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    let declared = declared_permits(history);
     check_locks(
         CHECKER.name,
-        case,
-        options,
-        |_: &[RecordedOperation<'_>], lock_ops: &LockOperations<'_, '_>, verdict| {
+        history,
+        context,
+        |_: &[PairedOperation<'_>], lock_ops: &LockOperations<'_, '_>, verdict| {
             let rules = |permits| Rules { is_exclusive: false, is_reentrant: true, permits };
-            if let Some(permits) = options.data.semaphore_permits.or(declared) {
+            if let Some(permits) = context.options.data.semaphore_permits.or(declared) {
                 verdict.count("permits", permits);
                 return Ok(rules(permits));
             }
@@ -60,19 +59,18 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 }
 
 /// Returns the number of permits that an `init` or `create` operation declares.
-fn declared_permits(recording: &Recording) -> Option<u64> {
-    let mut records = recording
-        .client_records()
-        .filter(|record| matches_name(&record.f, "init") || matches_name(&record.f, "create"));
+fn declared_permits(history: &History<'_>) -> Option<u64> {
+    let mut records =
+        history.client_events().filter(|record| matches_name(record.f(), "init") || matches_name(record.f(), "create"));
     let declared = |value: &Datum| find_field(value, &["permits", "count"]).unwrap_or(value).as_int();
-    records.find_map(|record| declared(&record.value)).and_then(|permits| u64::try_from(permits).ok())
+    records.find_map(|record| declared(record.value())).and_then(|permits| u64::try_from(permits).ok())
 }
 
 /// Whether a recording declares a number of permits, or acquires permits explicitly.
-fn has_permits(recording: &Recording) -> bool {
+fn has_permits(history: &History<'_>) -> bool {
     let counts = |value: &Datum| find_field(value, &["permits"]).is_some();
     let named = |f: &str| acquires(f).is_some() && f.to_ascii_lowercase().contains("permit");
-    declared_permits(recording).is_some()
-        || ValueRole::of(recording) == ValueRole::Permits
-        || recording.client_records().any(|record| named(&record.f) || counts(&record.value))
+    declared_permits(history).is_some()
+        || ValueRole::of(history) == ValueRole::Permits
+        || history.client_events().any(|record| named(record.f()) || counts(record.value()))
 }

@@ -21,19 +21,19 @@
 //!
 //! Removals are not supported. The verdict is unknown if no read had any required element.
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::datatypes::sets::{set, set_full};
+use crate::history::History;
+use crate::history::columns::EventView;
 use crate::history::event::{EventType, Outcome};
-use crate::history::recording::Record;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::intern::ValueInterner;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -68,24 +68,24 @@ const KIND: &str = "causal-reverse";
 /// Whether clients write or append single elements and read all of them at once. Sets with `add`
 /// are excluded because they may be only eventually consistent, but the user can name this model.
 fn applies(workload: &Workload<'_>) -> bool {
-    let recording = workload.recording;
+    let history = workload.history;
     let is_write = |f: &str| matches!(f, "write" | "append" | "insert");
     if !workload.has_any(is_write) || !workload.has_only(|f| is_write(f) || matches!(f, "read" | "get")) {
         return false;
     }
-    let ok_reads = |record: &&Record| record.kind == EventType::Ok && !writes(&record.f);
+    let ok_reads = |record: &EventView<'_>| record.kind() == EventType::Ok && !writes(record.f());
     let reads =
-        || recording.client_records().filter(ok_reads).map(|record| &record.value).filter(|value| !value.is_nil());
+        || history.client_events().filter(ok_reads).map(|record| record.value()).filter(|value| !value.is_nil());
     // Most register histories are rejected here at their first read, which is not a collection.
     if reads().next().is_none() || reads().any(|read| read.items().is_none()) {
         return false;
     }
     let mut written = ValueInterner::default();
     let mut writes_collections = false;
-    let invoked = |record: &&Record| record.kind == EventType::Invoke && writes(&record.f);
-    for record in recording.client_records().filter(invoked) {
-        writes_collections |= record.value.items().is_some();
-        written.number(&record.value);
+    let invoked = |record: &EventView<'_>| record.kind() == EventType::Invoke && writes(record.f());
+    for record in history.client_events().filter(invoked) {
+        writes_collections |= record.value().items().is_some();
+        written.number(record.value());
     }
     // Exclude registers that store collections: a read of such a register returns one written
     // value. In this workload, the elements of a read's result are the written values.
@@ -94,8 +94,8 @@ fn applies(workload: &Workload<'_>) -> bool {
     !reads().any(was_written) && if elements.peek().is_none() { !writes_collections } else { elements.any(was_written) }
 }
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, check_key)
+fn check(history: &History<'_>, _: &Context<'_>) -> Verdict {
+    per_key::check_each_key(CHECKER.name, history, check_key)
 }
 
 /// Whether the operation name `f` denotes a write of one element.
@@ -111,16 +111,16 @@ fn removes(f: &str) -> bool {
 /// The writes that determine the constraints on one element.
 struct Element<'o, 'r> {
     /// The first write that may have added the element.
-    write: &'o RecordedOperation<'r>,
+    write: &'o PairedOperation<'r>,
     /// The write that was acknowledged first, with the position of that acknowledgment in the
     /// history.
-    acknowledged: Option<(u32, &'o RecordedOperation<'r>)>,
+    acknowledged: Option<(u32, &'o PairedOperation<'r>)>,
 }
 
 /// Groups the writes by element and assigns each element a number in `numbers`. Returns the
 /// elements, indexed by that number, and the total number of writes.
 fn group_writes_by_element<'o, 'r>(
-    operations: &'o [RecordedOperation<'r>],
+    operations: &'o [PairedOperation<'r>],
     numbers: &mut ValueInterner,
 ) -> (Vec<Element<'o, 'r>>, u64) {
     let mut elements: Vec<Element<'o, 'r>> = Vec::new();
@@ -147,7 +147,7 @@ fn group_writes_by_element<'o, 'r>(
 }
 
 /// Checks the operations on one key and records the result in `verdict`.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdict {
     if let Some(removal) = operations.iter().find(|operation| removes(operation.f())) {
         let label = capitalized(&per_key::operation_label(removal));
         let f = removal.f();
@@ -272,15 +272,15 @@ fn sorted_acknowledgments(elements: &[Element<'_, '_>]) -> Vec<(u32, u32)> {
 
 /// Two writes that are ordered in real time, and a read that contains only the later write.
 struct Counterexample<'o, 'r> {
-    read: &'o RecordedOperation<'r>,
-    earlier: &'o RecordedOperation<'r>,
-    later: &'o RecordedOperation<'r>,
+    read: &'o PairedOperation<'r>,
+    earlier: &'o PairedOperation<'r>,
+    later: &'o PairedOperation<'r>,
 }
 
 impl Counterexample<'_, '_> {
     /// Adds the three operations and a description of each to the verdict.
     fn explain(&self, verdict: &mut Verdict) {
-        let value = |write: &RecordedOperation<'_>| -> Datum { write.argument().clone() };
+        let value = |write: &PairedOperation<'_>| -> Datum { write.argument().clone() };
         let earlier = value(self.earlier);
         let later = value(self.later);
         for operation in [self.earlier, self.later, self.read] {

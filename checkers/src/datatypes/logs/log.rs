@@ -40,16 +40,16 @@ use super::cycles::{self, PollCycle};
 use super::messages::{self, Action, Messages, Occurrence, Start, Step};
 use super::offsets::{Order, Slot, Status};
 use super::sessions::{Jump, JumpTally, Sessions};
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing};
+use crate::history::History;
 use crate::history::event::{EventType, Outcome};
+use crate::history::operation::PairedOperation;
 use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{self, capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -79,47 +79,44 @@ static OPERATIONS: Vocabulary = Vocabulary {
 
 /// Whether clients send and poll messages, or receive offsets for their appends.
 fn applies(workload: &Workload<'_>) -> bool {
-    let recording = workload.recording;
+    let history = workload.history;
     let any = |is_match: fn(&str) -> bool| workload.has_any(is_match);
     if any(|f| matches!(f, "send" | "poll" | "txn")) {
-        let mut records = recording.client_records();
-        if records.any(|record| messages::micro_operations(&record.value).is_some()) {
+        let mut records = history.client_events();
+        if records.any(|record| messages::micro_operations(record.value()).is_some()) {
             return true;
         }
     }
 
     if any(|f| matches!(f, "poll" | "consume" | "fetch")) {
-        let mut polled = recording
-            .client_records()
-            .filter(|record| record.kind == EventType::Ok && messages::is_poll_function(&record.f));
-        return any(messages::is_send_function) && polled.any(|record| messages::poll_has_offsets(&record.value));
+        let mut polled = history
+            .client_events()
+            .filter(|record| record.kind() == EventType::Ok && messages::is_poll_function(record.f()));
+        return any(messages::is_send_function) && polled.any(|record| messages::poll_has_offsets(record.value()));
     }
 
     if !any(messages::is_send_function) || !workload.has_only(|f| messages::is_send_function(f) || f == "read") {
         return false;
     }
-    let Ok(operations) = recording.operations() else { return false };
-    let mut appended = operations
-        .all
-        .iter()
-        .filter(|operation| messages::is_send_function(operation.f()) && operation.is_ok())
-        .peekable();
+    let operations: Vec<_> = history.operations().collect();
+    let mut appended =
+        operations.iter().filter(|operation| messages::is_send_function(operation.f()) && operation.is_ok()).peekable();
     let reads_have_offsets =
-        || recording.client_records().any(|record| &*record.f == "read" && messages::poll_has_offsets(&record.value));
+        || history.client_events().any(|record| record.f() == "read" && messages::poll_has_offsets(record.value()));
     let is_number =
-        |append: &RecordedOperation<'_>| matches!(append.value(), Datum::Int(_)) && append.value() != append.argument();
+        |append: &PairedOperation<'_>| matches!(append.value(), Datum::Int(_)) && append.value() != append.argument();
     appended.peek().is_some()
         && (appended.clone().all(|append| messages::has_offset(append.argument(), append.value()))
             || (appended.all(is_number) && reads_have_offsets()))
 }
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+fn check(history: &History<'_>, _: &Context<'_>) -> Verdict {
     let verdict = Verdict::new(CHECKER.name);
-    let operations = match case.recorded_operations() {
+    let operations = match crate::checker::per_key::all_operations(history) {
         Ok(operations) => operations,
         Err(why) => return verdict.inconclusive(why),
     };
-    match Messages::read(&operations.all) {
+    match Messages::read(&operations) {
         Ok(messages) => check_log(&messages, verdict),
         Err(problem) => verdict.unknown(Reason::Malformed, problem),
     }

@@ -16,11 +16,11 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use crate::checker::per_key;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::intern::ValueInterner;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::recording::summary::OperationSummary;
+use crate::history::summary::OperationSummary;
 use crate::util::hash::{Interner, Table, hash_pair};
 use crate::util::text::capitalized;
 
@@ -126,7 +126,7 @@ pub(crate) fn micro_operations(value: &Datum) -> Option<&[Datum]> {
 }
 
 /// Returns the number of distinct polled messages of each key, or `None` if an operation is invalid.
-pub(crate) fn polled_per_key(operations: &[RecordedOperation<'_>]) -> Option<Vec<u64>> {
+pub(crate) fn polled_per_key(operations: &[PairedOperation<'_>]) -> Option<Vec<u64>> {
     let messages = Messages::read(operations).ok()?;
     let mut is_counted = vec![false; messages.all.len()];
     let mut counts = vec![0; messages.keys()];
@@ -141,7 +141,7 @@ pub(crate) fn polled_per_key(operations: &[RecordedOperation<'_>]) -> Option<Vec
 
 impl Messages {
     /// Parses all operations. An error describes the first one that is invalid.
-    pub(super) fn read(operations: &[RecordedOperation<'_>]) -> Result<Messages, String> {
+    pub(super) fn read(operations: &[PairedOperation<'_>]) -> Result<Messages, String> {
         let mut messages = Messages::expecting(operations.len());
         messages.steps.reserve_exact(operations.len());
         let keyed_sends = sends_are_keyed(operations);
@@ -158,10 +158,10 @@ impl Messages {
 
     /// Parses the next operation in invocation order. `keyed_sends` is true if the argument of a
     /// send is a `[key value]` pair. Call [`Messages::resolve_poll_starts`] after the last operation.
-    pub(crate) fn push(&mut self, operation: &RecordedOperation<'_>, keyed_sends: bool) -> Result<(), String> {
+    pub(crate) fn push(&mut self, operation: &PairedOperation<'_>, keyed_sends: bool) -> Result<(), String> {
         let from = self.occurrences.len();
         let action = self.parse_operation(operation, keyed_sends).map_err(|problem| {
-            let line = operation.completion.unwrap_or(operation.invocation).line;
+            let line = operation.completion().unwrap_or(operation.invocation()).line();
             let line = if line == 0 { String::new() } else { format!(", line {line}") };
             format!("{}{line}: {problem}.", capitalized(&per_key::operation_label(operation)))
         })?;
@@ -240,18 +240,18 @@ impl Messages {
     /// operation.
     fn parse_operation(
         &mut self,
-        operation: &RecordedOperation<'_>,
+        operation: &PairedOperation<'_>,
         keyed_sends: bool,
     ) -> Result<Option<Action>, String> {
         let argument = operation.argument();
         // Failed and indeterminate results count too: a poll must never see uncommitted data.
-        let result = operation.completion.map_or(argument, |record| &record.value);
+        let result = operation.completion().map_or(argument, |record| record.value());
         match operation.f() {
             "assign" | "subscribe" => {
                 let all = [result, argument].into_iter().find(|value| !value.is_nil()).unwrap_or(result);
                 let keys = all.items().unwrap_or(std::slice::from_ref(all));
                 let keys = keys.iter().filter(|key| !key.is_nil()).map(|key| self.key(Some(key))).collect();
-                let details = operation.invocation.details.as_deref();
+                let details = operation.invocation().details();
                 let rewinds = details.and_then(|details| details.get("seek-to-beginning?"));
                 let rewinds = rewinds.is_some_and(|rewinds| *rewinds == Datum::Bool(true));
                 Ok(Some(Action::Assign { keys, is_subscription: operation.f() == "subscribe", rewinds }))
@@ -318,12 +318,7 @@ impl Messages {
 
     /// Parses a single send, whose result is an offset, a copy of the argument or an
     /// acknowledgment.
-    fn parse_send(
-        &mut self,
-        operation: &RecordedOperation<'_>,
-        result: &Datum,
-        keyed_sends: bool,
-    ) -> Result<(), String> {
+    fn parse_send(&mut self, operation: &PairedOperation<'_>, result: &Datum, keyed_sends: bool) -> Result<(), String> {
         let mut key = operation.key();
         let mut argument = operation.argument();
         let mut result = result;
@@ -391,8 +386,8 @@ impl Messages {
 
     /// Returns the keys in the rebalance log, where Jepsen's clients record assignments and
     /// revocations.
-    fn parse_rebalanced_keys(&mut self, operation: &RecordedOperation<'_>) -> Box<[u32]> {
-        let details = operation.completion.and_then(|record| record.details.as_deref());
+    fn parse_rebalanced_keys(&mut self, operation: &PairedOperation<'_>) -> Box<[u32]> {
+        let details = operation.completion().and_then(|record| record.details());
         let Some(events) = details.and_then(|details| details.get("rebalance-log")).and_then(Datum::items) else {
             return Box::default();
         };
@@ -445,17 +440,16 @@ fn parse_offset(offset: &Datum) -> Result<Option<i64>, String> {
 }
 
 /// Whether every single send has a `[key value]` argument, and polls return messages by key or never return.
-fn sends_are_keyed(operations: &[RecordedOperation<'_>]) -> bool {
+fn sends_are_keyed(operations: &[PairedOperation<'_>]) -> bool {
     let mut argument = operations.iter().filter(|operation| is_send_function(operation.f())).peekable();
-    let is_pair = |operation: &RecordedOperation<'_>| {
+    let is_pair = |operation: &PairedOperation<'_>| {
         let pair = operation.argument().as_list();
         operation.key().is_none() && pair.is_some_and(|pair| pair.len() == 2 && pair[0].as_list().is_none())
     };
-    let by_key = |operation: &RecordedOperation<'_>| {
+    let by_key = |operation: &PairedOperation<'_>| {
         is_poll_function(operation.f()) && operation.result().is_some_and(|result| result.entries().is_some())
     };
-    let has_result =
-        |operation: &RecordedOperation<'_>| is_poll_function(operation.f()) && operation.result().is_some();
+    let has_result = |operation: &PairedOperation<'_>| is_poll_function(operation.f()) && operation.result().is_some();
     let may_be_by_key = || operations.iter().any(by_key) || !operations.iter().any(has_result);
     argument.peek().is_some() && argument.all(is_pair) && may_be_by_key()
 }

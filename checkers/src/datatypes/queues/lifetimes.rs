@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use super::interval_cover::chain;
 use crate::checker::per_key;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::capitalized;
 use crate::verdict::budget::Budget;
 use crate::verdict::{Judgement, Verdict};
@@ -32,11 +32,11 @@ pub(super) enum ElementOperation {
 /// An element from its insertion to its removal.
 #[derive(Clone, Debug)]
 pub(super) struct Lifetime<'o, 'r> {
-    pub(super) inserted: &'o RecordedOperation<'r>,
-    pub(super) removed: Option<&'o RecordedOperation<'r>>,
+    pub(super) inserted: &'o PairedOperation<'r>,
+    pub(super) removed: Option<&'o PairedOperation<'r>>,
     /// The start and end of the removal. Both are [`NEVER`] if there is none.
     pub(super) removal: (u64, u64),
-    pub(super) peeks: Vec<&'o RecordedOperation<'r>>,
+    pub(super) peeks: Vec<&'o PairedOperation<'r>>,
 }
 
 impl Lifetime<'_, '_> {
@@ -52,12 +52,12 @@ impl Lifetime<'_, '_> {
 }
 
 /// Returns the position at which an operation began.
-pub(super) fn begin(operation: &RecordedOperation<'_>) -> u64 {
+pub(super) fn begin(operation: &PairedOperation<'_>) -> u64 {
     u64::from(operation.began)
 }
 
 /// Returns the position at which an operation ended, or [`NEVER`] if it is indeterminate.
-pub(super) fn end(operation: &RecordedOperation<'_>) -> u64 {
+pub(super) fn end(operation: &PairedOperation<'_>) -> u64 {
     operation.ended.map_or(NEVER, u64::from)
 }
 
@@ -67,9 +67,9 @@ pub(super) struct Elements<'o, 'r> {
     /// The lifetimes, in insertion order.
     pub(super) lifetimes: Vec<Lifetime<'o, 'r>>,
     /// The removals and peeks that found the container empty.
-    pub(super) found_empty: Vec<&'o RecordedOperation<'r>>,
+    pub(super) found_empty: Vec<&'o PairedOperation<'r>>,
     /// The indeterminate removals. Each may have taken one element.
-    pub(super) indeterminate_removals: Vec<&'o RecordedOperation<'r>>,
+    pub(super) indeterminate_removals: Vec<&'o PairedOperation<'r>>,
     /// An element that was inserted more than once, if there is one.
     pub(super) repeated: Option<&'r Datum>,
     /// Whether some removal could not be matched to one of several equal elements.
@@ -84,7 +84,7 @@ pub(super) struct Elements<'o, 'r> {
 pub(super) struct ElementViolation<'o, 'r> {
     kind: &'static str,
     element: &'r Datum,
-    operations: Vec<&'o RecordedOperation<'r>>,
+    operations: Vec<&'o PairedOperation<'r>>,
 }
 
 /// Whether a result means that the container was empty.
@@ -96,7 +96,7 @@ pub(super) fn means_empty(value: &Datum) -> bool {
 /// `name_inserted` and `name_removed` extract an element's identity. Equal elements are removed
 /// oldest first, unless `newest_first` is set.
 pub(super) fn elements<'o, 'r>(
-    operations: &'o [RecordedOperation<'r>],
+    operations: &'o [PairedOperation<'r>],
     classify: impl Fn(&str) -> Option<ElementOperation>,
     name_inserted: impl Fn(&'r Datum) -> &'r Datum,
     name_removed: impl Fn(&'r Datum) -> &'r Datum,
@@ -118,7 +118,7 @@ pub(super) fn elements<'o, 'r>(
         lifetimes.sort_by_key(|at| (end(elements.lifetimes[*at].inserted), begin(elements.lifetimes[*at].inserted)));
     }
 
-    let mut removals: BTreeMap<&Datum, Vec<&RecordedOperation<'_>>> = BTreeMap::new();
+    let mut removals: BTreeMap<&Datum, Vec<&PairedOperation<'_>>> = BTreeMap::new();
     for operation in not_failed() {
         let Some(kind) = classify(operation.f()).filter(|kind| *kind != ElementOperation::Insert) else { continue };
         let Some(result) = operation.result() else {
@@ -172,8 +172,8 @@ pub(super) fn elements<'o, 'r>(
 fn find_excess_removals<'o, 'r>(
     all: &[Lifetime<'o, 'r>],
     lifetimes: &[usize],
-    removals: &[&'o RecordedOperation<'r>],
-) -> Option<Vec<&'o RecordedOperation<'r>>> {
+    removals: &[&'o PairedOperation<'r>],
+) -> Option<Vec<&'o PairedOperation<'r>>> {
     let mut began: Vec<u64> = lifetimes.iter().map(|at| begin(all[*at].inserted)).collect();
     began.sort_unstable();
     let mut removals = removals.to_vec();
@@ -187,7 +187,7 @@ fn find_excess_removals<'o, 'r>(
 fn match_equal_elements<'o, 'r>(
     all: &mut [Lifetime<'o, 'r>],
     lifetimes: &[usize],
-    removals: &[&'o RecordedOperation<'r>],
+    removals: &[&'o PairedOperation<'r>],
     newest_first: bool,
 ) -> bool {
     // A union-find that maps each position in `lifetimes` to the nearest position at or before it
@@ -311,7 +311,7 @@ impl ElementViolation<'_, '_> {
 pub(super) fn explain_blockers(
     lifetimes: &[Lifetime<'_, '_>],
     spans: &[(u64, u64)],
-    operation: &RecordedOperation<'_>,
+    operation: &PairedOperation<'_>,
     verdict: &mut Verdict,
 ) {
     let blocking = chain(spans, begin(operation), end(operation));
@@ -337,7 +337,7 @@ pub(super) fn explain_blockers(
 /// Explains that an operation found the container empty although it never was.
 pub(super) fn explain_not_empty(
     lifetimes: &[Lifetime<'_, '_>],
-    found: &RecordedOperation<'_>,
+    found: &PairedOperation<'_>,
     container: &str,
     mut verdict: Verdict,
 ) -> Verdict {

@@ -21,17 +21,17 @@ use super::lifetimes::{
     self, ElementOperation, Elements, Lifetime, begin, elements, end, explain_blockers, explain_not_empty, means_empty,
 };
 use super::stack::{NEEDS_SEARCH, search_if_needed};
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary, normalized_name};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::history::History;
+use crate::history::columns::EventView;
 use crate::history::event::{EventType, Outcome};
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::recording::{Record, Recording};
 use crate::search::model::{Call, Model, check_as_recorded};
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -58,19 +58,16 @@ static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
     verb.is_some_and(|verb| verbs.contains(&verb))
 })]);
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let Some(recording) = &case.recording else {
-        return per_key::check_each_key(CHECKER.name, case, |_, verdict| verdict);
-    };
-    if recording.no_real_time {
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    if !history.has_real_time() {
         return Verdict::new(CHECKER.name)
             .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
-    let form = ElementFormat::of(recording);
+    let form = ElementFormat::of(history);
     let verdict =
-        per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, verdict, form));
-    search_if_needed(verdict, || match Queue::of(recording, form) {
-        Some(queue) => check_as_recorded(CHECKER.name, &queue, case, options),
+        per_key::check_each_key(CHECKER.name, history, |operations, verdict| check_key(operations, verdict, form));
+    search_if_needed(verdict, || match Queue::of(history, form) {
+        Some(queue) => check_as_recorded(CHECKER.name, &queue, history, context.options),
         None => Verdict::new(CHECKER.name).unknown(
             Reason::Ambiguous,
             "An indeterminate removal may have taken any of several elements with equal priority, which leaves \
@@ -104,20 +101,20 @@ fn classify(f: &str) -> Option<ElementOperation> {
 /// Whether the function names or a `priority` field indicate a priority queue.
 fn applies(workload: &Workload<'_>) -> bool {
     // Most other histories fail this test within a few records.
-    if !workload.recording.client_records().all(|record| classify(&record.f).is_some()) {
+    if !workload.history.client_events().all(|record| classify(record.f()).is_some()) {
         return false;
     }
-    let functions = per_key::function_names(workload.recording);
+    let functions = workload.history.function_names();
     let has = |wanted: ElementOperation| functions.iter().any(|f| classify(f) == Some(wanted));
     if !has(ElementOperation::Insert) || !has(ElementOperation::Remove) {
         return false;
     }
     let names_min_or_max =
         |f: &&str| classify(f) == Some(ElementOperation::Remove) && !matches!(*f, "pop" | "dequeue" | "poll");
-    let inserts = |record: &&Record| classify(&record.f) == Some(ElementOperation::Insert);
+    let inserts = |record: &EventView<'_>| classify(record.f()) == Some(ElementOperation::Insert);
     functions.iter().any(names_min_or_max)
         || (functions.contains(&"insert") && functions.contains(&"pop"))
-        || workload.recording.client_records().filter(inserts).any(|record| record.value.get("priority").is_some())
+        || workload.history.client_events().filter(inserts).any(|record| record.value().get("priority").is_some())
 }
 
 /// The representation of a queue's elements.
@@ -144,17 +141,17 @@ fn split_priority(element: &Datum) -> Option<(&Datum, &Datum)> {
 
 impl ElementFormat {
     /// Infers the representation from the inserted and removed values.
-    fn of(recording: &Recording) -> ElementFormat {
+    fn of(history: &History<'_>) -> ElementFormat {
         let of = |wanted: ElementOperation, kind: EventType| {
-            let records = recording.client_records();
+            let records = history.client_events();
             records
-                .filter(move |record| record.kind == kind && classify(&record.f) == Some(wanted))
-                .map(|record| &record.value)
+                .filter(move |record| record.kind() == kind && classify(record.f()) == Some(wanted))
+                .map(|record| record.value())
         };
         let has_priorities =
             of(ElementOperation::Insert, EventType::Invoke).all(|value| split_priority(value).is_some());
         let mut removed = of(ElementOperation::Remove, EventType::Ok).filter(|value| !means_empty(value));
-        let is_max = per_key::function_names(recording).iter().any(|f| normalized(f).ends_with("max"));
+        let is_max = history.function_names().iter().any(|f| normalized(f).ends_with("max"));
         ElementFormat {
             has_priorities,
             returns_value: has_priorities && removed.any(|value| split_priority(value).is_none()),
@@ -208,7 +205,7 @@ impl ElementFormat {
 }
 
 /// Checks one queue by interval analysis, or marks the verdict as needing the search.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, form: ElementFormat) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, form: ElementFormat) -> Verdict {
     let name = |element| form.name(element);
     let mut elements = match elements(operations, classify, name, name, false) {
         Ok(elements) => elements,
@@ -285,7 +282,7 @@ fn overdue(elements: &Elements<'_, '_>, ranks: &[usize]) -> Vec<(u64, usize)> {
 struct Violation<'o, 'r> {
     /// The index of the returned element, or `None` if the operation found the queue empty.
     lifetime: Option<usize>,
-    operation: &'o RecordedOperation<'r>,
+    operation: &'o PairedOperation<'r>,
     /// Whether the violation stands regardless of which equal element was removed.
     is_definite: bool,
 }
@@ -303,7 +300,7 @@ fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Viola
         for at in equals {
             let Lifetime { inserted, removed, removal, peeks } = &lifetimes[*at];
             let latest_removal_time = cover.last_gap(removal.0.max(begin(inserted)), removal.1);
-            let mut violation = |operation: &'o RecordedOperation<'r>| {
+            let mut violation = |operation: &'o PairedOperation<'r>| {
                 let is_definite = cover.first_gap(begin(operation), end(operation)).is_none();
                 violations.push(Violation { lifetime: Some(*at), operation, is_definite });
             };
@@ -385,8 +382,8 @@ struct Queue {
 
 impl Queue {
     /// Returns `None` if the history has both equal priorities and indeterminate removals.
-    fn of(recording: &Recording, form: ElementFormat) -> Option<Queue> {
-        let operations = recording.operations().ok()?.all;
+    fn of(history: &History<'_>, form: ElementFormat) -> Option<Queue> {
+        let operations = per_key::all_operations(history).ok()?;
         let inserts = operations.iter().filter(|operation| classify(operation.f()) == Some(ElementOperation::Insert));
         let inserted: BTreeMap<&Datum, &Datum> =
             inserts.map(|operation| (form.name(operation.argument()), operation.argument())).collect();
@@ -394,7 +391,7 @@ impl Queue {
         let mut distinct_ranks = ranks.clone();
         distinct_ranks.sort_unstable();
         distinct_ranks.dedup();
-        let is_indeterminate_removal = |operation: &RecordedOperation<'_>| {
+        let is_indeterminate_removal = |operation: &PairedOperation<'_>| {
             classify(operation.f()) == Some(ElementOperation::Remove) && operation.outcome == Outcome::Info
         };
         if distinct_ranks.len() < ranks.len() && operations.iter().any(is_indeterminate_removal) {

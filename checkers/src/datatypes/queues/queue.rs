@@ -10,16 +10,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::history::History;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -56,8 +56,8 @@ pub(crate) fn applies(workload: &Workload<'_>) -> bool {
     workload.has("enqueue") || workload.has("dequeue")
 }
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_short_lived_key(CHECKER.name, case, |_| true, check_key)
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    per_key::check_each_short_lived_key(CHECKER.name, history, context, |_| true, check_key)
 }
 
 /// Distinguishes batches from elements that are lists themselves.
@@ -66,20 +66,20 @@ pub(crate) struct Batches<'r> {
 }
 
 impl<'r> Batches<'r> {
-    pub(crate) fn of(operations: &[RecordedOperation<'r>]) -> Batches<'r> {
-        let enqueued = operations.iter().filter(|op| op.f() == "enqueue").map(RecordedOperation::argument);
+    pub(crate) fn of(operations: &[PairedOperation<'r>]) -> Batches<'r> {
+        let enqueued = operations.iter().filter(|op| op.f() == "enqueue").map(PairedOperation::argument);
         Batches { enqueued_lists: enqueued.filter(|value| value.items().is_some()).collect() }
     }
 
     /// Returns the batch that a dequeue returned, if it returned one.
-    pub(super) fn batch(&self, operation: &RecordedOperation<'r>) -> Option<&'r [Datum]> {
+    pub(super) fn batch(&self, operation: &PairedOperation<'r>) -> Option<&'r [Datum]> {
         let lists = &self.enqueued_lists;
         let items = operation.result().filter(|value| operation.f() == "dequeue" && !lists.contains(value))?.items()?;
         (lists.is_empty() || items.is_empty() || items.iter().any(|item| lists.contains(item))).then_some(items)
     }
 
     /// Returns the elements that an operation dequeued.
-    pub(crate) fn dequeued(&self, operation: &RecordedOperation<'r>) -> &'r [Datum] {
+    pub(crate) fn dequeued(&self, operation: &PairedOperation<'r>) -> &'r [Datum] {
         match operation.f() {
             "dequeue" if is_empty(operation.value()) => &[],
             "dequeue" if operation.is_ok() => self.batch(operation).unwrap_or(std::slice::from_ref(operation.value())),
@@ -90,7 +90,7 @@ impl<'r> Batches<'r> {
 }
 
 /// Finds dequeues that return parts of enqueued lists, which suggests that those lists are batches.
-fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+fn conflicts(operations: &[PairedOperation<'_>]) -> Vec<Conflict> {
     let batches = Batches::of(operations);
     let mut parts: BTreeSet<&Datum> = batches.enqueued_lists.iter().filter_map(|list| list.items()).flatten().collect();
     for enqueue in operations.iter().filter(|op| op.f() == "enqueue") {
@@ -106,10 +106,10 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
 }
 
 /// Replays the enqueues and dequeues of one queue and checks each dequeued element.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdict {
     let batches = Batches::of(operations);
     // Each entry has the position at which an operation takes effect, and whether it dequeues.
-    let mut events: Vec<(u32, bool, &RecordedOperation<'_>)> = Vec::new();
+    let mut events: Vec<(u32, bool, &PairedOperation<'_>)> = Vec::new();
     for operation in operations {
         match operation.f() {
             "enqueue" if operation.outcome != Outcome::Fail => events.push((operation.began, false, operation)),
@@ -122,11 +122,11 @@ fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict) -> Verd
     events.sort_by_cached_key(|(position, is_dequeue, _)| 2 * u64::from(*position) + u64::from(*is_dequeue));
 
     let mut queued: BTreeMap<&Datum, u64> = BTreeMap::new();
-    let mut last_dequeues: BTreeMap<&Datum, &RecordedOperation<'_>> = BTreeMap::new();
+    let mut last_dequeues: BTreeMap<&Datum, &PairedOperation<'_>> = BTreeMap::new();
     let mut enqueues = 0_u64;
     let mut dequeues = 0_u64;
     // Each entry has an element, its invalid dequeue, and its previous dequeue if there was one.
-    let mut violations: Vec<(&Datum, &RecordedOperation<'_>, Option<&RecordedOperation<'_>>)> = Vec::new();
+    let mut violations: Vec<(&Datum, &PairedOperation<'_>, Option<&PairedOperation<'_>>)> = Vec::new();
     for (_, is_dequeue, operation) in &events {
         if !is_dequeue {
             enqueues += 1;

@@ -15,17 +15,16 @@ use super::lifetimes::{
     ElementOperation, Elements, Lifetime, begin, elements, end, explain_not_empty, find_minimal_subset, means_empty,
 };
 use super::nesting::{PushPopTimes, is_nested};
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
-use crate::history::recording::Recording;
+use crate::history::History;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::search::model::{Call, Model, check_as_recorded};
 use crate::util::text::{capitalized, counted};
 use crate::verdict::budget::Budget;
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -48,15 +47,15 @@ static OPERATIONS: Vocabulary =
 /// The evidence entry that marks a key that only the search can decide.
 pub(super) const NEEDS_SEARCH: &str = "left_to_the_search";
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    if case.recording.as_ref().is_some_and(|recording| recording.no_real_time) {
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    if !history.has_real_time() {
         return Verdict::new(CHECKER.name)
             .unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
     }
-    let verdict = per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
-        check_key(operations, verdict, &options.budget)
+    let verdict = per_key::check_each_key(CHECKER.name, history, |operations, verdict| {
+        check_key(operations, verdict, &context.options.budget)
     });
-    search_if_needed(verdict, || check_as_recorded(CHECKER.name, &Stack::of(case), case, options))
+    search_if_needed(verdict, || check_as_recorded(CHECKER.name, &Stack::of(history), history, context.options))
 }
 
 /// Runs the search if the verdict is marked with [`NEEDS_SEARCH`].
@@ -75,10 +74,10 @@ pub(super) fn search_if_needed(verdict: Verdict, search: impl FnOnce() -> Verdic
 /// Whether a recording consists of stack operations.
 fn applies(workload: &Workload<'_>) -> bool {
     // Most other histories fail this test at their first record.
-    if !workload.recording.client_records().all(|record| classify(&record.f).is_some()) {
+    if !workload.history.client_events().all(|record| classify(record.f()).is_some()) {
         return false;
     }
-    let functions = per_key::function_names(workload.recording);
+    let functions = workload.history.function_names();
     functions.contains(&"push") && functions.contains(&"pop")
 }
 
@@ -92,7 +91,7 @@ fn classify(f: &str) -> Option<ElementOperation> {
 }
 
 /// Checks one stack by interval analysis, or marks the verdict as needing the search.
-fn check_key(operations: &[RecordedOperation<'_>], mut verdict: Verdict, budget: &Budget) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, budget: &Budget) -> Verdict {
     let mut elements = match elements(operations, classify, |value| value, |value| value, true) {
         Ok(elements) => elements,
         Err(impossible) => return impossible.explain(verdict),
@@ -175,7 +174,7 @@ fn violation(elements: &Elements<'_, '_>) -> Option<Violation> {
         for inside in elements.lifetimes.iter().filter_map(Lifetime::inside) {
             cover.add(inside);
         }
-        let is_wrong = |pop: &&RecordedOperation<'_>| cover.first_gap(begin(pop), end(pop)).is_none();
+        let is_wrong = |pop: &&PairedOperation<'_>| cover.first_gap(begin(pop), end(pop)).is_none();
         if let Some(at) = elements.found_empty.iter().position(is_wrong) {
             return Some(Violation::NotEmpty(at));
         }
@@ -247,11 +246,11 @@ struct Stack {
 }
 
 impl Stack {
-    fn of(case: &Case) -> Stack {
+    fn of(history: &History<'_>) -> Stack {
         let mut elements = BTreeMap::new();
-        for record in case.recording.iter().flat_map(Recording::client_records) {
+        for record in history.client_events() {
             let next = elements.len() as u32;
-            elements.entry(record.value.clone()).or_insert(next);
+            elements.entry(record.value().clone()).or_insert(next);
         }
         Stack { elements }
     }

@@ -14,15 +14,14 @@
 use std::collections::BTreeMap;
 
 use super::queue::{self, Batches};
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::vocabulary::Vocabulary;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
+use crate::history::History;
 use crate::history::event::Outcome;
-use crate::history::recording::Recording;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -31,7 +30,7 @@ pub(crate) const CHECKER: Checker = Checker {
     name: "total-queue",
     meaning: "Every element whose enqueue was acknowledged is eventually dequeued.",
     source: "Kingsbury, Jepsen: checker/total-queue",
-    domain: Domain::Data(|workload| queue::applies(workload) && is_drained(workload.recording), &OPERATIONS),
+    domain: Domain::Data(|workload| queue::applies(workload) && is_drained(workload.history), &OPERATIONS),
     order: TimeOrder::Known { in_sessions: None },
     properties: Properties { needs: Needs::FinalState, timing: Timing::Deadline(&["lost"]), ..Properties::DEFAULT },
     check,
@@ -40,27 +39,28 @@ pub(crate) const CHECKER: Checker = Checker {
 /// The operations that the model understands.
 pub(crate) static OPERATIONS: Vocabulary = queue::OPERATIONS.depending_on_end();
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
     // If the history never shows an empty queue, the user who chose this model vouches that it was
     // drained.
-    let shows_draining = case.recording.as_ref().is_some_and(is_drained);
-    let has_batches = case.recorded_operations().is_ok_and(|operations| {
-        let batches = Batches::of(&operations.all);
-        operations.all.iter().any(|operation| batches.batch(operation).is_some())
+    let shows_draining = is_drained(history);
+    let has_batches = per_key::all_operations(history).is_ok_and(|operations| {
+        let batches = Batches::of(&operations);
+        operations.iter().any(|operation| batches.batch(operation).is_some())
     });
 
     per_key::check_each_short_lived_key(
         CHECKER.name,
-        case,
+        history,
+        context,
         |_| true,
         |operations, verdict| check_key(operations, verdict, shows_draining, has_batches),
     )
 }
 
 /// Whether the history drains a queue, or finds one empty after its last acknowledged enqueue.
-fn is_drained(recording: &Recording) -> bool {
-    let mut queues: BTreeMap<Option<&Datum>, Vec<RecordedOperation<'_>>> = BTreeMap::new();
-    for operation in recording.operations().unwrap_or_default().all {
+fn is_drained(history: &History<'_>) -> bool {
+    let mut queues: BTreeMap<Option<&Datum>, Vec<PairedOperation<'_>>> = BTreeMap::new();
+    for operation in history.operations() {
         queues.entry(operation.key()).or_default().push(operation);
     }
     queues.values().any(|operations| {
@@ -71,19 +71,19 @@ fn is_drained(recording: &Recording) -> bool {
 }
 
 /// Returns the start of the last operation that emptied the queue or found it empty.
-fn last_found_empty(operations: &[RecordedOperation<'_>]) -> Option<u32> {
+fn last_found_empty(operations: &[PairedOperation<'_>]) -> Option<u32> {
     let batches = Batches::of(operations);
     let means_empty = |value: &Datum| {
         let text = value.to_string().to_lowercase();
         ["empty", "exhausted", "not-found", "none"].iter().any(|word| text.contains(word))
     };
     let found_empty =
-        |operation: &&RecordedOperation<'_>| match (operation.f(), operation.outcome, operation.completion) {
+        |operation: &&PairedOperation<'_>| match (operation.f(), operation.outcome, operation.completion()) {
             ("drain", Outcome::Ok, _) => true,
             ("dequeue", Outcome::Ok, _) => batches.dequeued(operation).is_empty(),
-            ("dequeue" | "drain", Outcome::Fail, Some(record)) => match record.error.as_deref() {
-                Some(error) => means_empty(error) || means_empty(&record.value),
-                None => (record.value.is_nil() && operation.f() == "dequeue") || means_empty(&record.value),
+            ("dequeue" | "drain", Outcome::Fail, Some(record)) => match record.error() {
+                Some(error) => means_empty(error) || means_empty(record.value()),
+                None => (record.value().is_nil() && operation.f() == "dequeue") || means_empty(record.value()),
             },
             _ => false,
         };
@@ -99,13 +99,13 @@ struct Element<'o, 'r> {
     must_be_dequeued: u64,
     dequeued: u64,
     /// The operation that an explanation cites: an acknowledged enqueue, or an unexpected dequeue.
-    first: Option<&'o RecordedOperation<'r>>,
+    first: Option<&'o PairedOperation<'r>>,
 }
 
 /// Counts the lost, unexpected, recovered and duplicated elements of one queue. `shows_draining` is
 /// true if the history shows when a queue was empty.
 fn check_key(
-    operations: &[RecordedOperation<'_>],
+    operations: &[PairedOperation<'_>],
     mut verdict: Verdict,
     shows_draining: bool,
     has_batches: bool,

@@ -11,16 +11,16 @@ use std::collections::BTreeMap;
 use super::history::{contents, is_add};
 use crate::checker::read_results::is_read;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 
-pub(super) type Operation<'o, 'r> = &'o RecordedOperation<'r>;
+pub(super) type Operation<'o, 'r> = &'o PairedOperation<'r>;
 
 /// The elements that clients tried to add or remove.
 pub(super) type Elements<'o, 'r> = BTreeMap<&'r Datum, Element<'o, 'r>>;
 
 /// Returns the elements that an operation tries to remove. Its argument is one element or a list.
-pub(crate) fn removed<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
+pub(crate) fn removed<'r>(operation: &PairedOperation<'r>) -> &'r [Datum] {
     let argument = operation.argument();
     if operation.f() != "remove" || argument.is_nil() {
         return &[];
@@ -28,12 +28,12 @@ pub(crate) fn removed<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
     argument.items().unwrap_or(std::slice::from_ref(argument))
 }
 
-fn end(operation: &RecordedOperation<'_>) -> u32 {
+fn end(operation: &PairedOperation<'_>) -> u32 {
     operation.ended.unwrap_or(u32::MAX)
 }
 
 /// An operation without an invocation begins at the position where its client's previous one ended.
-fn precedes(first: &RecordedOperation<'_>, second: &RecordedOperation<'_>) -> bool {
+fn precedes(first: &PairedOperation<'_>, second: &PairedOperation<'_>) -> bool {
     end(first) < second.began || (end(first) == second.began && first.client() == second.client())
 }
 
@@ -73,18 +73,18 @@ impl<'o, 'r> Changes<'o, 'r> {
     }
 
     /// Counts the changes that had begun when the read ended.
-    fn begun(&self, read: &RecordedOperation<'_>) -> usize {
+    fn begun(&self, read: &PairedOperation<'_>) -> usize {
         self.by_start.partition_point(|(change, _)| !precedes(read, change))
     }
 
     /// Returns the change that began last among those acknowledged before the read began.
-    fn acknowledged(&self, read: &RecordedOperation<'_>) -> Option<Operation<'o, 'r>> {
+    fn acknowledged(&self, read: &PairedOperation<'_>) -> Option<Operation<'o, 'r>> {
         let count = self.by_end.partition_point(|(ended, _)| *ended < read.began);
         self.by_end[..count].last().map(|(_, change)| *change)
     }
 
     /// Whether `opposite` overwrites the first `count` changes.
-    fn are_overwritten(&self, count: usize, opposite: &RecordedOperation<'_>) -> bool {
+    fn are_overwritten(&self, count: usize, opposite: &PairedOperation<'_>) -> bool {
         self.by_start[..count].last().is_none_or(|(_, last)| precedes(last, opposite))
     }
 }
@@ -104,19 +104,19 @@ pub(super) struct Element<'o, 'r> {
 
 impl<'o, 'r> Element<'o, 'r> {
     /// Returns the add because of which the read must contain the element.
-    pub(super) fn required_by(&self, read: &RecordedOperation<'_>) -> Option<Operation<'o, 'r>> {
+    pub(super) fn required_by(&self, read: &PairedOperation<'_>) -> Option<Operation<'o, 'r>> {
         self.adds.acknowledged(read).filter(|add| self.removals.are_overwritten(self.removals.begun(read), add))
     }
 
     /// Returns the removal because of which the read must not contain the element.
-    pub(super) fn forbidden_by(&self, read: &RecordedOperation<'_>) -> Option<Operation<'o, 'r>> {
+    pub(super) fn forbidden_by(&self, read: &PairedOperation<'_>) -> Option<Operation<'o, 'r>> {
         self.removals
             .acknowledged(read)
             .filter(|removal| self.is_removed_after_add || self.adds.are_overwritten(self.adds.begun(read), removal))
     }
 
     /// Returns the last add that did not fail and had begun when the read ended.
-    pub(super) fn last_add(&self, read: &RecordedOperation<'_>) -> Option<Operation<'o, 'r>> {
+    pub(super) fn last_add(&self, read: &PairedOperation<'_>) -> Option<Operation<'o, 'r>> {
         self.adds.by_start[..self.adds.begun(read)].last().map(|(add, _)| *add)
     }
 
@@ -154,7 +154,7 @@ pub(super) struct Premises {
 }
 
 /// Groups the operations on one set, which must be in invocation order, by element.
-pub(super) fn elements<'o, 'r>(operations: &'o [RecordedOperation<'r>], premises: Premises) -> Elements<'o, 'r> {
+pub(super) fn elements<'o, 'r>(operations: &'o [PairedOperation<'r>], premises: Premises) -> Elements<'o, 'r> {
     let mut all = Elements::new();
     for add in operations.iter().filter(|operation| is_add(operation)) {
         let element = all.entry(add.argument()).or_default();

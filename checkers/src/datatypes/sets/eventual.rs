@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::elements::{Elements, Operation, Premises, elements};
 use super::history::contents;
 use super::{removals, set};
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
 use crate::checker::read_results::is_read;
 use crate::checker::shape::Shape;
@@ -32,13 +32,13 @@ use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
 use crate::datatypes::counters::counter;
 use crate::datatypes::counters::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
+use crate::history::History;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::recording::summary::OperationSummary;
+use crate::history::summary::OperationSummary;
 use crate::util::hash::PairMap;
 use crate::util::text::{self, capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -71,12 +71,12 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
 };
 
 /// Whether the operation adds an element to a set, or an amount to a counter.
-fn is_add(operation: &RecordedOperation<'_>) -> bool {
+fn is_add(operation: &PairedOperation<'_>) -> bool {
     operation.f() == "broadcast" || counter::sign(operation.f()).is_some()
 }
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, case, verdict))
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    per_key::check_each_key(CHECKER.name, history, |operations, verdict| check_key(operations, context, verdict))
 }
 
 /// The successful final reads, each with the name of its node, sorted by that name.
@@ -89,28 +89,28 @@ type Removals<'o, 'r> = BTreeMap<&'r Datum, Operation<'o, 'r>>;
 type Contents<'o, 'r> = (&'o str, Operation<'o, 'r>, BTreeSet<&'r Datum>);
 
 /// Returns the name of the node that served a read, or else the name of its process.
-fn reader(read: &RecordedOperation<'_>) -> String {
+fn reader(read: &PairedOperation<'_>) -> String {
     final_reads::node(read).map_or_else(|| read.process().to_string(), ToString::to_string)
 }
 
 /// Returns the final reads of one key, and a node that was asked but has no such read.
 fn find_final_reads<'o, 'r>(
-    operations: &'o [RecordedOperation<'r>],
-    case: &Case,
+    operations: &'o [PairedOperation<'r>],
+    context: &Context<'_>,
 ) -> (FinalReads<'o, 'r>, Option<String>) {
     let changes = operations.iter().filter(|operation| is_add(operation) || operation.f() == "remove");
     let last_change = changes
         .fold(LastChange::default(), |last, change| last.include(&OperationSummary::of(change), change.ended_at()));
 
     // In a run, an earlier read is not final even if it is a node's last: that node has left the cluster.
-    let from = case.phases.iter().find(|phase| phase.name == "final-reads").map(|phase| phase.from);
-    let is_late = |read: &RecordedOperation<'_>| Some(read.began) > last_change.position && read.invoked_at() >= from;
+    let from = context.run.phases.iter().find(|phase| phase.name == "final-reads").map(|phase| phase.from);
+    let is_late = |read: &PairedOperation<'_>| Some(read.began) > last_change.position && read.invoked_at() >= from;
     let reads: Vec<_> =
         operations.iter().filter(|read| is_read(read.f()) && (is_late(read) || final_reads::is_marked(read))).collect();
 
     let mut asked: Vec<_> = reads.iter().copied().filter(|read| final_reads::node(read).is_some()).collect();
     let mut last = FinalReads::new();
-    if case.is_run() {
+    if context.is_run() {
         let successful = reads.iter().filter(|read| read.is_ok() && is_late(read));
         last.extend(successful.map(|read| (reader(read), *read)).collect::<BTreeMap<_, _>>());
     } else {
@@ -143,26 +143,26 @@ fn find_final_reads<'o, 'r>(
 }
 
 /// Finds the final read of each node for one key, and checks them as a set or as a counter.
-fn check_key(operations: &[RecordedOperation<'_>], case: &Case, mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], context: &Context<'_>, mut verdict: Verdict) -> Verdict {
     let adds: Vec<_> = operations.iter().filter(|operation| is_add(operation)).collect();
     let acknowledged: Vec<_> = adds.iter().copied().filter(|add| add.is_ok()).collect();
     let removals: Vec<_> =
         operations.iter().filter(|operation| operation.f() == "remove" && operation.outcome != Outcome::Fail).collect();
     let reads = || operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
 
-    let (last, silent) = find_final_reads(operations, case);
+    let (last, silent) = find_final_reads(operations, context);
     verdict.count("adds", adds.len() as u64);
     verdict.count("acknowledged", acknowledged.len() as u64);
     verdict.count("nodes", last.len() as u64);
 
     // An indeterminate add can be checked once a read shows data.
-    let shows_data = |read: &RecordedOperation<'_>| {
+    let shows_data = |read: &PairedOperation<'_>| {
         counter::total(read.value()) != Some(0) && contents(read).is_none_or(|items| !items.is_empty())
     };
     let is_idle = acknowledged.is_empty()
-        && (case.is_run() || adds.is_empty() || !reads().any(shows_data))
+        && (context.is_run() || adds.is_empty() || !reads().any(shows_data))
         && !removals.iter().any(|removal| removal.is_ok());
-    if !is_idle && last.is_empty() && silent.is_some() && !case.is_run() {
+    if !is_idle && last.is_empty() && silent.is_some() && !context.is_run() {
         return verdict.unknown(Reason::NotObserved, final_reads::NONE_SUCCEEDED);
     }
     if is_idle || last.is_empty() {
@@ -180,14 +180,14 @@ fn check_key(operations: &[RecordedOperation<'_>], case: &Case, mut verdict: Ver
     let has_totals = reads().any(|read| read.value().as_int().is_some())
         && last.iter().all(|(_, read)| read.value().items().is_none());
     let is_counter = removals.is_empty() && (has_amounts || has_totals);
-    let fits = |read: &RecordedOperation<'_>| {
+    let fits = |read: &PairedOperation<'_>| {
         if is_counter { counter::total(read.value()).is_some() } else { !has_amounts && contents(read).is_some() }
     };
 
     let verdict = match last.iter().find(|(_, read)| !fits(read)) {
         None if is_counter => check_counter(&adds, &last, verdict),
         None => {
-            let premises = Premises { removes_observed: case.is_run(), are_reads_current: false };
+            let premises = Premises { removes_observed: context.is_run(), are_reads_current: false };
             let elements = if removals.is_empty() { Elements::new() } else { elements(operations, premises) };
             check_set(&adds, &elements, reads(), &last, verdict)
         }
@@ -204,7 +204,7 @@ fn check_key(operations: &[RecordedOperation<'_>], case: &Case, mut verdict: Ver
     match silent {
         Some(silent) if verdict.judgement == Judgement::Holds => verdict.unknown(
             Reason::NotObserved,
-            if reads().any(|read| reader(read) == silent) && !case.is_run() {
+            if reads().any(|read| reader(read) == silent) && !context.is_run() {
                 format!("No final read at {silent} succeeded, so its final state is unknown.")
             } else {
                 format!("No read at {silent} succeeded after the last add, so its final state is unknown.")
@@ -216,7 +216,7 @@ fn check_key(operations: &[RecordedOperation<'_>], case: &Case, mut verdict: Ver
 
 /// Returns the elements of some reads. Most reads repeat most elements, so an integer is returned only once.
 fn returned_elements<'o, 'r: 'o>(
-    reads: impl Iterator<Item = &'o RecordedOperation<'r>>,
+    reads: impl Iterator<Item = &'o PairedOperation<'r>>,
 ) -> impl Iterator<Item = &'r Datum> {
     let mut is_known = PairMap::default();
     reads.flat_map(|read| read.value().items().unwrap_or_default()).filter(move |element| match element {
@@ -227,13 +227,13 @@ fn returned_elements<'o, 'r: 'o>(
 
 /// Checks the final reads of a set for lost, missing, resurrected, duplicated and unexpected elements.
 fn check_set<'o, 'r: 'o>(
-    adds: &[&'o RecordedOperation<'r>],
+    adds: &[&'o PairedOperation<'r>],
     elements: &Elements<'o, 'r>,
-    reads: impl Iterator<Item = &'o RecordedOperation<'r>> + Clone,
+    reads: impl Iterator<Item = &'o PairedOperation<'r>> + Clone,
     last: &FinalReads<'o, 'r>,
     mut verdict: Verdict,
 ) -> Verdict {
-    let by_element: BTreeMap<&Datum, &RecordedOperation<'_>> =
+    let by_element: BTreeMap<&Datum, &PairedOperation<'_>> =
         adds.iter().filter(|add| add.outcome != Outcome::Fail).map(|add| (add.argument(), *add)).collect();
     let contents: Vec<Contents<'_, '_>> = last
         .iter()
@@ -264,7 +264,7 @@ fn check_set<'o, 'r: 'o>(
         .partition(|element| count_nodes_without(element) == contents.len());
     let unexpected: BTreeSet<&Datum> =
         returned_elements(reads).filter(|element| !by_element.contains_key(element)).collect();
-    let repeated_elements = |read: &RecordedOperation<'r>| {
+    let repeated_elements = |read: &PairedOperation<'r>| {
         let mut seen = BTreeSet::new();
         read.value().items().unwrap_or_default().iter().filter(move |element| !seen.insert(*element))
     };
@@ -275,7 +275,7 @@ fn check_set<'o, 'r: 'o>(
         verdict.involve(add.index());
         let acknowledged =
             if add.is_ok() { ", and the add was acknowledged" } else { ", and a later read returned it" };
-        let node = add.invocation.node.as_ref().map_or_else(String::new, |node| format!(" via {node}"));
+        let node = add.invocation().node().map_or_else(String::new, |node| format!(" via {node}"));
         verdict
             .explanation
             .push(format!("{} added {element}{node}{acknowledged}.", capitalized(&per_key::operation_label(add))));
@@ -377,8 +377,8 @@ fn report_resurrected(removals: &Removals<'_, '_>, contents: &[Contents<'_, '_>]
 
 /// Checks that each final read of a counter is the sum of all acknowledged adds and of some subset
 /// of the indeterminate adds.
-fn check_counter(adds: &[&RecordedOperation<'_>], last: &FinalReads<'_, '_>, mut verdict: Verdict) -> Verdict {
-    let amount = |add: &RecordedOperation<'_>| counter::change(add.f(), add.argument()).or(add.argument().as_int());
+fn check_counter(adds: &[&PairedOperation<'_>], last: &FinalReads<'_, '_>, mut verdict: Verdict) -> Verdict {
+    let amount = |add: &PairedOperation<'_>| counter::change(add.f(), add.argument()).or(add.argument().as_int());
     if let Some(add) = adds.iter().find(|add| amount(add).is_none()) {
         let reason = format!(
             "{} added {}, which is not an integer.",
@@ -399,7 +399,7 @@ fn check_counter(adds: &[&RecordedOperation<'_>], last: &FinalReads<'_, '_>, mut
     let min_sum = acknowledged_sum + sums.bounds().0;
     let max_sum = acknowledged_sum + sums.bounds().1;
     let is_possible = |sum: i128| sums.contains(sum - acknowledged_sum);
-    let read = |read: &RecordedOperation<'_>| i128::from(read.value().as_int().unwrap_or_default());
+    let read = |read: &PairedOperation<'_>| i128::from(read.value().as_int().unwrap_or_default());
     let impossible_reads: Vec<_> = last.iter().filter(|(_, operation)| !is_possible(read(operation))).collect();
     let expected =
         if min_sum == max_sum { acknowledged_sum.to_string() } else { format!("between {min_sum} and {max_sum}") };

@@ -5,22 +5,22 @@
 
 use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
 use crate::checker::read_results::is_read;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::intern::ValueInterner;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::recording::summary::OperationSummary;
+use crate::history::summary::OperationSummary;
 
 /// Marks an element that has no final number yet.
 const UNASSIGNED: u32 = u32::MAX;
 
 /// Whether an operation adds an element. Writes count, because reads return all written values.
 #[inline]
-pub(crate) fn is_add(operation: &RecordedOperation<'_>) -> bool {
+pub(crate) fn is_add(operation: &PairedOperation<'_>) -> bool {
     matches!(operation.f(), "add" | "broadcast" | "write" | "w" | "put" | "append" | "insert")
 }
 
 /// Returns the elements that a successful read returned. A set that was not found is empty.
-pub(super) fn contents<'r>(read: &RecordedOperation<'r>) -> Option<&'r [Datum]> {
+pub(super) fn contents<'r>(read: &PairedOperation<'r>) -> Option<&'r [Datum]> {
     let result = read.result()?;
     if result.is_nil() { Some(&[]) } else { result.items() }
 }
@@ -29,7 +29,7 @@ pub(super) fn contents<'r>(read: &RecordedOperation<'r>) -> Option<&'r [Datum]> 
 #[derive(Debug)]
 pub(super) struct Add {
     pub(super) operation: OperationSummary,
-    /// See [`RecordedOperation::ended_at`].
+    /// See [`PairedOperation::ended_at`].
     pub(super) ended_at: Option<u64>,
     pub(super) element: u32,
     /// Whether the function is a write, which may append another copy to a list.
@@ -40,7 +40,7 @@ pub(super) struct Add {
 #[derive(Debug)]
 pub(super) struct Read {
     pub(super) operation: OperationSummary,
-    /// See [`RecordedOperation::ended_at`].
+    /// See [`PairedOperation::ended_at`].
     pub(super) ended_at: Option<u64>,
     /// Whether the history marks the read as final.
     pub(super) is_final: bool,
@@ -73,7 +73,7 @@ pub(crate) struct SetHistory {
 impl SetHistory {
     /// Collects the adds and reads among these operations.
     pub(super) fn of<'o, 'r: 'o>(
-        operations: impl Iterator<Item = &'o RecordedOperation<'r>> + Clone,
+        operations: impl Iterator<Item = &'o PairedOperation<'r>> + Clone,
         is_run: bool,
     ) -> SetHistory {
         let count = operations.clone().count();
@@ -129,7 +129,7 @@ impl SetHistoryBuilder {
     }
 
     /// Adds an operation. Operations other than adds and reads are ignored.
-    pub(crate) fn push(&mut self, recorded: &RecordedOperation<'_>) {
+    pub(crate) fn push(&mut self, recorded: &PairedOperation<'_>) {
         let operation = OperationSummary::of(recorded);
         let ended_at = recorded.ended_at();
         if is_add(recorded) {

@@ -18,17 +18,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::elements::{Element, Elements, Premises, elements};
 use super::history::{contents, is_add};
 use super::set;
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::read_results::is_read;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, final_reads, per_key};
+use crate::history::History;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -59,9 +59,9 @@ pub(crate) fn applies(workload: &Workload<'_>) -> bool {
     workload.has("add") && workload.has("remove")
 }
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    let premises = Premises { removes_observed: case.is_run(), are_reads_current: true };
-    per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    let premises = Premises { removes_observed: context.is_run(), are_reads_current: true };
+    per_key::check_each_key(CHECKER.name, history, |operations, verdict| {
         final_reads::require_success(operations, check_key(operations, premises, verdict))
     })
 }
@@ -75,7 +75,7 @@ enum Violation {
 }
 
 /// Checks every read of one set against the adds and removals of each element.
-fn check_key(operations: &[RecordedOperation<'_>], premises: Premises, mut verdict: Verdict) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], premises: Premises, mut verdict: Verdict) -> Verdict {
     let elements = elements(operations, premises);
     let removals = operations.iter().filter(|operation| operation.f() == "remove" && operation.is_ok()).count() as u64;
 
@@ -133,9 +133,9 @@ struct Findings<'r> {
 /// Checks the reads in the order of their starts. Each read is compared only with the elements that
 /// it returned and those that were in the set when it began, so removed elements cost nothing.
 fn check_reads<'r>(
-    operations: &[RecordedOperation<'r>],
+    operations: &[PairedOperation<'r>],
     elements: &Elements<'_, 'r>,
-    reads: &[(&RecordedOperation<'r>, &'r [Datum])],
+    reads: &[(&PairedOperation<'r>, &'r [Datum])],
 ) -> Findings<'r> {
     let mut removal_ends: Vec<u32> = elements.values().filter_map(Element::first_removed).collect();
     removal_ends.sort_unstable();
@@ -193,7 +193,7 @@ fn explain(
     violation: Violation,
     element: &Datum,
     state: Option<&Element<'_, '_>>,
-    read: &RecordedOperation<'_>,
+    read: &PairedOperation<'_>,
 ) {
     let add = state.and_then(|state| state.required_by(read).or_else(|| state.last_add(read)).or(state.first_add));
     if let Some(add) = add {

@@ -15,19 +15,19 @@ use std::collections::BTreeMap;
 
 use super::history::{Read, SetHistory, is_add};
 use super::removals;
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::final_reads::{self, Finality};
 use crate::checker::read_results::{is_read, is_write};
 use crate::checker::shape::{Shape, is_composite};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
+use crate::history::History;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::recording::summary::OperationSummary;
+use crate::history::summary::OperationSummary;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 
@@ -67,9 +67,9 @@ pub(crate) static OPERATIONS: Vocabulary =
     Vocabulary { conflicts, depends_on_end: true, ..Vocabulary::of(&[ADD, READ_OF_PAIRS, READ]) };
 
 /// Finds reads that return something other than a collection of the added elements.
-pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflict> {
+pub(crate) fn conflicts<'r>(operations: &[PairedOperation<'r>]) -> Vec<Conflict> {
     let adds = || operations.iter().filter(|operation| is_add(operation));
-    let items = |operation: &RecordedOperation<'r>| -> Option<&'r [Datum]> {
+    let items = |operation: &PairedOperation<'r>| -> Option<&'r [Datum]> {
         if !is_read(operation.f()) {
             return None;
         }
@@ -80,7 +80,7 @@ pub(crate) fn conflicts<'r>(operations: &[RecordedOperation<'r>]) -> Vec<Conflic
 
     // A pair without a separate key is one element for Jepsen's checker, even if the reads do not
     // return pairs.
-    let is_batch = |add: &RecordedOperation<'_>| {
+    let is_batch = |add: &PairedOperation<'_>| {
         is_composite(add.argument())
             && (add.key().is_some() || add.argument().items().is_none_or(|items| items.len() != 2))
     };
@@ -119,8 +119,10 @@ pub(crate) fn applies(workload: &Workload<'_>) -> bool {
     workload.collects_writes()
 }
 
-fn check(case: &Case, _options: &CheckOptions) -> Verdict {
-    per_key::check_each_key(CHECKER.name, case, |operations, verdict| check_key(operations, case.is_run(), verdict))
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    per_key::check_each_key(CHECKER.name, history, |operations, verdict| {
+        check_key(operations, context.is_run(), verdict)
+    })
 }
 
 /// Ranks an operation by how certain it is to have taken effect.
@@ -133,12 +135,12 @@ fn certainty(operation: &OperationSummary) -> u8 {
 }
 
 /// Checks one set. It converts only the reads that the model examines.
-fn check_key(operations: &[RecordedOperation<'_>], is_run: bool, verdict: Verdict) -> Verdict {
+fn check_key(operations: &[PairedOperation<'_>], is_run: bool, verdict: Verdict) -> Verdict {
     let reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
     let last_end = reads.filter_map(|read| read.ended).max();
     let last_add = operations.iter().filter(|add| is_add(add) && add.is_ok()).filter_map(|add| add.ended).max();
 
-    let is_examined = |operation: &&RecordedOperation<'_>| {
+    let is_examined = |operation: &&PairedOperation<'_>| {
         is_add(operation)
             || final_reads::is_marked(operation)
             || operation.ended == last_end
@@ -200,6 +202,29 @@ pub(super) fn account_for_final_reads(history: &SetHistory, last: Option<&Read>,
         let reason = "That node was not read again, and the history does not show that it had time to converge. \
                       Mark the final reads with the field `final`.";
         return verdict.unknown(Reason::NotObserved, reason);
+    }
+    verdict
+}
+
+/// Extends a violation with the final read that lacks the most acknowledged elements, if it lacks more
+/// than the `reported` ones. That read comes first in the explanation.
+pub(super) fn add_final_losses(history: &SetHistory, last: Option<&Read>, reported: u64, verdict: Verdict) -> Verdict {
+    if verdict.judgement != Judgement::Violated {
+        return verdict;
+    }
+    let losses = |found: &Verdict| found.kinds.iter().find(|found| found.kind == "lost").map_or(0, |found| found.count);
+    let mut reads = history.classified_reads();
+    reads.retain(|(read, finality)| *finality == Finality::Final && last.is_none_or(|last| !std::ptr::eq(*read, last)));
+    let checked = reads.iter().map(|(read, _)| check_read(history, read, Verdict::new(&verdict.checker)));
+    let Some(worst) = checked.max_by_key(losses).filter(|worst| losses(worst) > reported) else { return verdict };
+
+    let further = losses(&worst) - reported;
+    let mut verdict = Verdict { explanation: [worst.explanation, verdict.explanation].concat(), ..verdict };
+    verdict.violations += further;
+    verdict.found("lost", further);
+    verdict.evidence.entry("lost".to_owned()).and_modify(|lost| *lost += further as f64);
+    for operation in worst.operations {
+        verdict.involve(operation);
     }
     verdict
 }

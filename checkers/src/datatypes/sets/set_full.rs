@@ -25,12 +25,13 @@ use std::collections::BTreeMap;
 
 use super::history::SetHistory;
 use super::set;
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
+use crate::history::History;
 use crate::history::event::Outcome;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::format::Format;
-use crate::history::recording::summary::OperationSummary;
+use crate::history::summary::OperationSummary;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
@@ -52,14 +53,11 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let format = match &case.recording {
-        Some(recording) if !recording.reading.is_textual => recording.format,
-        _ => None,
-    };
-    let requirements = Requirements::new(format, options);
-    per_key::check_each_key(CHECKER.name, case, |operations, verdict| {
-        check_history(&SetHistory::of(operations.iter(), case.is_run()), verdict, requirements)
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    let format = history.source.format.filter(|_| !history.source.reading.is_textual);
+    let requirements = Requirements::new(format, context.options);
+    per_key::check_each_key(CHECKER.name, history, |operations, verdict| {
+        check_history(&SetHistory::of(operations.iter(), context.is_run()), verdict, requirements)
     })
 }
 
@@ -101,6 +99,7 @@ struct Element<'o> {
     writes: u64,
     /// Whether any add of the element may have taken effect.
     may_exist: bool,
+    is_acknowledged: bool,
 }
 
 impl<'o> Element<'o> {
@@ -123,18 +122,20 @@ impl<'o> Element<'o> {
 
 /// Checks all reads of one set.
 pub(crate) fn check_history(history: &SetHistory, verdict: Verdict, requirements: Requirements) -> Verdict {
-    let verdict = follow_elements(history, verdict, requirements);
+    let (verdict, acknowledged_losses) = follow_elements(history, verdict, requirements);
+    let last = history.reads.iter().rfind(|read| read.operation.is_ok());
+    let verdict = set::add_final_losses(history, last, acknowledged_losses, verdict);
     // A linearizable set must not lack an element in an early read either.
     if requirements.linearizable && verdict.judgement == Judgement::Violated {
         return verdict;
     }
 
-    let last = history.reads.iter().rfind(|read| read.operation.is_ok());
     set::account_for_final_reads(history, last, verdict)
 }
 
-/// Follows each element of one set through all reads and classifies it.
-fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Requirements) -> Verdict {
+/// Follows each element of one set through all reads and classifies it. Also returns the number of
+/// lost elements whose add was acknowledged.
+fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Requirements) -> (Verdict, u64) {
     let Requirements { linearizable, only_added } = requirements;
     let mut states = initial_states(history);
     let reads: Vec<(&OperationSummary, Option<u64>, &[u32])> =
@@ -164,6 +165,10 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
             never_read += 1;
         }
     }
+
+    // The loss of an acknowledged element is the most serious, so it comes first.
+    lost.sort_by_key(|at| !states[*at].is_acknowledged);
+    let acknowledged_losses = lost.partition_point(|at| states[*at].is_acknowledged) as u64;
 
     verdict.count("elements", states.len() as u64);
     verdict.count("reads", reads.len() as u64);
@@ -225,9 +230,9 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
 
     if verdict.violations > 0 {
         verdict.judgement = Judgement::Violated;
-        return verdict;
+        return (verdict, acknowledged_losses);
     }
-    conclude_without_violations(history, &states, reads.len(), stable, stale.len(), verdict)
+    (conclude_without_violations(history, &states, reads.len(), stable, stale.len(), verdict), 0)
 }
 
 /// Returns the state of each added element before any read is applied.
@@ -239,6 +244,7 @@ fn initial_states(history: &SetHistory) -> Vec<Element<'_>> {
         state.may_exist |= add.operation.outcome != Outcome::Fail;
         state.writes += u64::from(add.is_write);
         if add.operation.is_ok() {
+            state.is_acknowledged = true;
             state.record_known(add.operation.ended, add.ended_at);
         }
     }

@@ -19,8 +19,8 @@ use std::io::{self, Write};
 
 use super::import::metadata::Hints;
 use crate::checker::case::Case;
+use crate::history::History;
 use crate::history::event::EventType;
-use crate::history::nil_reads;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::interpretation::NilReads;
 use crate::history::recording::keyed::KeyedDetector;
@@ -116,7 +116,7 @@ struct Layout {
 }
 
 fn hints(recording: &Recording) -> Hints {
-    let has_nil_reads = recording.records.iter().any(nil_reads::is_nil_read);
+    let history = History::of(recording);
     Hints {
         ambiguous: recording.reading.caveat.is_some(),
         undecided: recording.reading.is_undecided || readings_disagree(recording) || hides_weak_violation(recording),
@@ -124,7 +124,7 @@ fn hints(recording: &Recording) -> Hints {
         tied: recording.reading.tied,
         rounding_error: recording.reading.rounding_error,
         unkeyed: recording.looks_keyed(),
-        nil_reads_unknown: has_nil_reads && nil_reads::default_for_recording(recording) == NilReads::Unknown,
+        nil_reads_unknown: history.has_nil_reads() && history.nil_reads(None) == NilReads::Unknown,
     }
 }
 

@@ -12,7 +12,7 @@ use super::fields::reading::Reading;
 use super::fields::roles::{FieldMap, Role};
 use super::fields::synonyms::Synonyms;
 use super::fields::time::{Basis, Scale, TimeUnit};
-use super::fields::{numbers, synonyms};
+use super::fields::{functions, numbers, synonyms};
 use super::meaning::contents::Screen;
 use super::meaning::ignored::Ignored;
 use super::meaning::interpret::interpret;
@@ -20,10 +20,10 @@ use super::metadata::Hints;
 use super::options::Settings;
 use super::scan::{Scan, Sink};
 use super::schema::mapping::{Layout, Style, Use};
-use crate::checker::ignorable::{IGNORABLE, is_ignorable};
-use crate::checker::per_key;
 use crate::checker::vocabulary::{Mismatch, Problem};
+use crate::history::History;
 use crate::history::event::EventType;
+use crate::history::ignorable::{IGNORABLE, is_ignorable};
 use crate::history::jsonl::cut_off_warning;
 use crate::history::recording::format::Format;
 use crate::history::recording::{Record, Recording};
@@ -325,7 +325,10 @@ impl Settings {
             description,
             has_hints: scan.hints != Hints::default()
                 || self.synonyms.stated.has_meanings()
-                || scan.rows.as_ref().is_some_and(|rows| rows.decoder.needs_all_records),
+                || scan.rows.as_ref().is_some_and(|rows| {
+                    let decoder = &rows.decoder;
+                    decoder.needs_all_records || decoder.functions.values().any(|f| functions::is_update(f))
+                }),
             is_textual: scan.rows.as_ref().is_some_and(|rows| rows.decoder.is_textual),
             has_unterminated_line: !scan.last_lines.is_empty(),
         };
@@ -350,15 +353,13 @@ pub struct Streamed {
 
 /// Returns a note for each function that is skipped because of its name.
 fn skipped_function_notes(recording: &Recording) -> Vec<String> {
-    let mut names = per_key::function_names(recording);
+    let mut names = recording.function_names();
     names.retain(|name| IGNORABLE.contains(name));
-    if names.is_empty() || applicable::is_claimed(recording) {
-        return Vec::new();
-    }
-    let operations = recording.operations().unwrap_or_default().all;
+    let history = (!names.is_empty()).then(|| History::of(recording));
+    let Some(history) = history.filter(|history| !applicable::is_claimed(history)) else { return Vec::new() };
     let note = |name: &str| {
-        let mut skipped = operations.iter().filter(|operation| operation.f() == name && is_ignorable(operation));
-        let first = Mismatch { operation: *skipped.next()?, problem: Problem::Function };
+        let mut skipped = history.operations().filter(|operation| operation.f() == name && is_ignorable(operation));
+        let first = Mismatch { operation: skipped.next()?, problem: Problem::Function };
         let place = capitalized(&first.location());
         let count = counted(1 + skipped.count() as u64, "operation");
         Some(format!("{place}: `{name}` ({count}) is skipped, because its name says that it does not affect the data."))

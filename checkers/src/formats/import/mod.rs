@@ -22,7 +22,7 @@
 pub(crate) mod assembly;
 mod chunks;
 pub(crate) mod error;
-mod fields;
+pub(crate) mod fields;
 pub(crate) mod importer;
 mod lookahead;
 mod meaning;

@@ -1,4 +1,4 @@
-//! Iterates over the client records of a file without holding them in memory.
+//! Iterates over the records of a file without holding them in memory.
 //!
 //! [`Settings::read`] holds all records, because it may have to sort them or to reinterpret them in
 //! the light of later records. A *well-ordered* file needs none of that. It meets these conditions:
@@ -10,7 +10,7 @@
 //! - It has no ignored field whose contents may affect the verdict.
 //! - It does not end in a line that may be incomplete.
 //!
-//! For a well-ordered file, this module yields exactly the client records of [`Settings::read`]. It
+//! For a well-ordered file, this module yields exactly the records of [`Settings::read`]. It
 //! declines any other file. Both the compact forms and the streamed checks read through it, so a new
 //! step of the importer that needs all records has to be ruled out only here.
 
@@ -31,10 +31,11 @@ use crate::util::text::{UNIX_TIME_MIN, shell_quoted};
 /// The maximum memory that the records of a sample take.
 const SAMPLE_BYTES: u64 = 16 << 20;
 
-/// The place of a client record in its history.
+/// The place of a record in its history.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Place {
-    pub(crate) client: u64,
+    /// The number of the client, or `None` for a record of the nemesis or of another named process.
+    pub(crate) client: Option<u64>,
     /// The position among all records, including those of the nemesis.
     pub(crate) position: u32,
     /// Whether no record so far has a Unix time, an earlier time than its predecessor, or a named
@@ -42,7 +43,7 @@ pub(crate) struct Place {
     pub(crate) is_plain: bool,
 }
 
-/// Takes a client record. An error is a sentence that explains why the file is declined.
+/// Takes a record. An error is a sentence that explains why the file is declined.
 pub(crate) type RecordSink<'s> = &'s mut dyn FnMut(Record, Place) -> Result<(), String>;
 
 /// The reason why a file was not read to its end.
@@ -68,7 +69,7 @@ pub(crate) struct Sample {
     pub(crate) has_plain_rows: bool,
 }
 
-/// Everything that a well-ordered file contains besides its client records.
+/// Everything that a well-ordered file contains besides its records.
 #[derive(Debug)]
 pub(crate) struct FileSummary {
     pub(crate) format: Format,
@@ -105,7 +106,7 @@ pub(crate) fn read_sample(
     Ok(Sample { recording, is_keyed, is_textual: facts.is_textual, has_plain_rows: facts.has_plain_rows() })
 }
 
-/// Passes the client records of a well-ordered file to `sink`, with their keys split off if
+/// Passes the records of a well-ordered file to `sink`, with their keys split off if
 /// `is_keyed` is set. After an error, the records that `sink` received are meaningless.
 pub(crate) fn read_records(
     reader: &mut dyn Read,
@@ -116,10 +117,7 @@ pub(crate) fn read_records(
     let mut pass = Pass { is_keyed, is_plain: true, ..Pass::default() };
     let mut result = Ok(());
     let read = settings.stream(reader, &mut |mut record, is_event| {
-        result = match pass.admit(&mut record, is_event) {
-            Ok(Some(place)) => sink(record, place),
-            other => other.map(|_| ()),
-        };
+        result = pass.admit(&mut record, is_event).and_then(|place| sink(record, place));
         result.is_ok()
     });
     result.map_err(Declined::NeedsMemory)?;
@@ -174,8 +172,8 @@ struct Pass {
 }
 
 impl Pass {
-    /// Examines the next record and splits off its key. Returns `None` if it is not a client's.
-    fn admit(&mut self, record: &mut Record, is_event: bool) -> Result<Option<Place>, String> {
+    /// Examines the next record and splits off its key.
+    fn admit(&mut self, record: &mut Record, is_event: bool) -> Result<Place, String> {
         if !is_event {
             return Err("A history with one record per operation has to be sorted by time in memory.".to_owned());
         }
@@ -189,7 +187,7 @@ impl Pass {
             Process::Client(number) => return Err(format!("Line {line}: the process number {number} is too large.")),
             Process::Named(name) if is_nemesis(name) || record.kind == EventType::Info => {
                 self.is_plain &= is_nemesis(name);
-                return Ok(None);
+                return Ok(Place { client: None, position, is_plain: self.is_plain });
             }
             Process::Named(name) => return Err(format!("Line {line}: the process is the name {name}, not a number.")),
             Process::Unnamed => return Err(format!("Line {line}: the record has no process.")),
@@ -208,7 +206,7 @@ impl Pass {
         }
         self.has_integers |= matches!(record.value, Datum::Int(_));
         self.has_floats |= matches!(record.value, Datum::Float(_));
-        Ok(Some(Place { client, position, is_plain: self.is_plain }))
+        Ok(Place { client: Some(client), position, is_plain: self.is_plain })
     }
 
     /// Requires increasing indices, and also increasing times unless `trusts_indices` is set.

@@ -4,9 +4,9 @@
 
 use crate::checker::per_key::has_nothing_to_judge;
 use crate::formats::import::syntax::edn::Cursor;
+use crate::history::empty_reads::INITIAL_ZERO_ASSUMPTION;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::names::Names;
-use crate::history::registers::from_recording::INITIAL_ZERO_ASSUMPTION;
 use crate::selection::promised::is_isolation_level;
 use crate::util::text::listed;
 use crate::verdict::{Judgement, Verdict};

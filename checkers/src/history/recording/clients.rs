@@ -23,7 +23,7 @@ use super::{Process, Record};
 use crate::history::event::EventType;
 
 /// Client numbers below this limit are indexed in a vector instead of a map.
-const DENSE_MAX: u64 = 4096;
+const DENSE_MAX: u64 = 1 << 20;
 
 /// The base for synthetic process numbers. The models identify clients by number, so a client with
 /// a name or without a process gets a number above this base. A client whose own number is at least
@@ -37,8 +37,16 @@ pub(crate) struct Clients(BTreeSet<Text>);
 impl Clients {
     /// Finds the named clients in the records.
     pub(crate) fn of(records: &[Record]) -> Clients {
-        let has_other_name = |record: &Record| matches!(&record.process, Process::Named(name) if !is_nemesis(name));
-        if records.iter().any(has_other_name) { names(records) } else { Clients::default() }
+        Clients::among(records.iter().map(|record| &record.process), fields(records))
+    }
+
+    /// Finds the named clients among the processes. Each event has a process, a function and a type.
+    pub(crate) fn among<'e>(
+        processes: impl IntoIterator<Item = &'e Process>,
+        events: impl Iterator<Item = (&'e Process, &'e str, EventType)>,
+    ) -> Clients {
+        let has_other_name = |process: &Process| matches!(process, Process::Named(name) if !is_nemesis(name));
+        if processes.into_iter().any(has_other_name) { names(events) } else { Clients::default() }
     }
 
     /// Returns true if the process is a client.
@@ -75,7 +83,7 @@ impl<'r> LazyClients<'r> {
 
     #[inline(never)]
     fn has_name(&self, name: &Text) -> bool {
-        !is_nemesis(name) && self.names.get_or_init(|| names(self.records)).0.contains(name)
+        !is_nemesis(name) && self.names.get_or_init(|| names(fields(self.records))).0.contains(name)
     }
 
     /// Returns the clients that were found, and ends the borrow of the records. Call `has` for
@@ -91,17 +99,21 @@ pub(crate) fn is_nemesis(name: &str) -> bool {
     name.get(..7).is_some_and(|beginning| beginning.eq_ignore_ascii_case("nemesis"))
 }
 
-/// Scans the records for named clients, by the rules in the module documentation.
-fn names(records: &[Record]) -> Clients {
+fn fields(records: &[Record]) -> impl Iterator<Item = (&Process, &str, EventType)> {
+    records.iter().map(|record| (&record.process, &*record.f, record.kind))
+}
+
+/// Scans the events for named clients, by the rules in the module documentation.
+fn names<'e>(events: impl Iterator<Item = (&'e Process, &'e str, EventType)>) -> Clients {
     let mut clients = BTreeSet::new();
     let mut nodes = BTreeSet::new();
     let mut invokers = BTreeSet::new();
-    for record in records {
-        let Process::Named(name) = &record.process else { continue };
-        if matches!(record.f.as_ref(), "view" | "deliver") {
-            let names = if record.kind == EventType::Invoke && !is_nemesis(name) { &mut invokers } else { &mut nodes };
+    for (process, f, kind) in events {
+        let Process::Named(name) = process else { continue };
+        if matches!(f, "view" | "deliver") {
+            let names = if kind == EventType::Invoke && !is_nemesis(name) { &mut invokers } else { &mut nodes };
             names.insert(Text::clone(name));
-        } else if record.kind != EventType::Info && !is_nemesis(name) && !clients.contains(name) {
+        } else if kind != EventType::Info && !is_nemesis(name) && !clients.contains(name) {
             clients.insert(Text::clone(name));
         }
     }
@@ -174,5 +186,11 @@ impl ProcessNumbers {
             self.count += 1;
         }
         *number
+    }
+
+    /// Takes the next number without giving it to a process.
+    pub(crate) fn unused(&mut self) -> u32 {
+        self.count += 1;
+        self.count - 1
     }
 }

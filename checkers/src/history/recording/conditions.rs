@@ -5,8 +5,8 @@
 
 use super::Record;
 use super::datum::Datum;
-use super::pairing::RecordedOperation;
-use crate::history::event::{EventType, Outcome};
+use super::pairing::OperationFields;
+use crate::history::event::EventType;
 
 /// The state that a write requires. `V` represents a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,17 +23,17 @@ impl<'r> Condition<&'r Datum> {
     /// The name of the detail, which converted histories have as a field.
     pub(crate) const FIELD: &'static str = "hearsay-condition";
 
-    pub(crate) fn of(operation: &RecordedOperation<'r>) -> Option<Self> {
+    pub(crate) fn of(operation: &impl OperationFields<'r>) -> Option<Self> {
         if matches!(operation.f(), "cas" | "compare-and-set")
             && let Some([expected, _]) = operation.argument().items()
         {
             return Some(Condition::Value(expected));
         }
-        Condition::attached(operation.invocation)
+        Condition::attached(operation.details())
     }
 
-    fn attached(invocation: &'r Record) -> Option<Self> {
-        let [kind, operand] = invocation.details.as_ref()?.get(Self::FIELD)?.as_list()? else { return None };
+    fn attached(details: Option<&'r Datum>) -> Option<Self> {
+        let [kind, operand] = details?.get(Self::FIELD)?.as_list()? else { return None };
         match kind.as_name()? {
             "value" => Some(Condition::Value(operand)),
             "present" => Some(Condition::Present),
@@ -82,25 +82,25 @@ impl Refusal {
         format!("{}: {detail}", self.code())
     }
 
-    pub(crate) fn of(operation: &RecordedOperation<'_>) -> Option<Refusal> {
-        if operation.outcome != Outcome::Fail {
-            return None;
-        }
-        Refusal::stated(operation.completion?)
+    pub(crate) fn of<'r>(operation: &impl OperationFields<'r>) -> Option<Refusal> {
+        Refusal::stated(operation.f(), operation.failure()?)
     }
 
-    fn stated(completion: &Record) -> Option<Refusal> {
-        if completion.kind != EventType::Fail {
-            return None;
-        }
-        let error = completion.error.as_deref()?;
+    fn stated(f: &str, error: &Datum) -> Option<Refusal> {
         let code = error.as_list().and_then(<[Datum]>::first).unwrap_or(error).as_name()?.split(':').next()?;
-        let is_change = matches!(&*completion.f, "cas" | "compare-and-set" | "write" | "w" | "put" | "delete" | "d");
+        let is_change = matches!(f, "cas" | "compare-and-set" | "write" | "w" | "put" | "delete" | "d");
         [Refusal::Mismatch, Refusal::Absent].into_iter().find(|refusal| is_change && refusal.code() == code)
     }
 }
 
 /// Whether the record has a condition or a refusal that a plain compare-and-set register lacks.
 pub(crate) fn is_conditional(record: &Record) -> bool {
-    Condition::attached(record).is_some() || Refusal::stated(record).is_some()
+    let error = record.error.as_deref().filter(|_| record.kind == EventType::Fail);
+    Condition::attached(record.details.as_deref()).is_some()
+        || error.is_some_and(|error| Refusal::stated(&record.f, error).is_some())
+}
+
+/// Like [`is_conditional`], for both records of an operation.
+pub(crate) fn has_condition<'r>(operation: &impl OperationFields<'r>) -> bool {
+    Condition::attached(operation.details()).is_some() || Refusal::of(operation).is_some()
 }

@@ -68,6 +68,21 @@ impl Datum {
         }
     }
 
+    /// Creates an integer, which may be too large for [`Datum::Int`].
+    pub(crate) fn unsigned(number: u64) -> Datum {
+        i64::try_from(number).map_or_else(|_| Datum::Exact(number.to_string().into()), Datum::Int)
+    }
+
+    /// Returns the value if [`Datum::unsigned`] can create it.
+    #[inline]
+    pub(crate) fn as_unsigned(&self) -> Option<u64> {
+        match self {
+            Datum::Int(number) => u64::try_from(*number).ok(),
+            Datum::Exact(text) => text.parse().ok().filter(|number| Datum::unsigned(*number) == *self),
+            _ => None,
+        }
+    }
+
     /// The name, whether it was written as a keyword (EDN), a string (JSON) or a symbol.
     pub fn as_name(&self) -> Option<&str> {
         match self {

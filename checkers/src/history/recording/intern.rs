@@ -10,7 +10,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::datum::Datum;
 use super::size::heap_bytes;
-use crate::util::hash::{Table, hash_pair};
+use crate::util::hash::{Table, hash_bytes, hash_pair};
 
 /// The maximum number of array slots for each value that the caller expects.
 const SLOTS_PER_VALUE: usize = 4;
@@ -18,7 +18,7 @@ const SLOTS_PER_VALUE: usize = 4;
 const NONE: u32 = u32::MAX;
 
 /// Assigns consecutive numbers to distinct values.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ValueInterner {
     /// The distinct values, indexed by their numbers.
     data: Vec<Datum>,
@@ -50,11 +50,17 @@ impl ValueInterner {
         self.find(datum).unwrap_or_else(|| self.insert(datum))
     }
 
+    /// Stores a value under a new number, by which alone it can be found.
+    pub(crate) fn push(&mut self, datum: Datum) -> u32 {
+        let new = u32::try_from(self.data.len()).ok().filter(|new| *new != NONE).expect("fewer than 2^32 values");
+        self.heap_bytes += heap_bytes(&datum);
+        self.data.push(datum);
+        new
+    }
+
     /// Assigns the next number to a value that has none.
     fn insert(&mut self, datum: &Datum) -> u32 {
-        let new = u32::try_from(self.data.len()).ok().filter(|new| *new != NONE).expect("fewer than 2^32 values");
-        self.heap_bytes += heap_bytes(datum);
-        self.data.push(datum.clone());
+        let new = self.push(datum.clone());
         if let Some(slot) = self.slot(datum) {
             self.slots.resize(self.slots.len().max(slot + 1), NONE);
             self.slots[slot] = new;
@@ -112,12 +118,17 @@ impl ValueInterner {
 }
 
 fn hash_of(datum: &Datum) -> u64 {
-    if let Datum::Int(number) = datum {
-        return hash_pair(number.cast_unsigned(), 1);
+    match datum {
+        Datum::Nil => 0,
+        Datum::Int(number) => hash_pair(number.cast_unsigned(), 1),
+        Datum::Str(text) | Datum::Symbol(text) | Datum::Keyword(text) => hash_bytes(text.as_bytes()),
+        Datum::List(items) => items.iter().fold(2, |hash, item| hash_pair(hash, hash_of(item)).rotate_left(29)),
+        _ => {
+            let mut hasher = DefaultHasher::new();
+            datum.hash(&mut hasher);
+            hasher.finish()
+        }
     }
-    let mut hasher = DefaultHasher::new();
-    datum.hash(&mut hasher);
-    hasher.finish()
 }
 
 #[cfg(test)]

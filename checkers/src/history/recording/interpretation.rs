@@ -1,32 +1,10 @@
 //! Settings that determine how the records of an imported history (a *recording*) are interpreted.
-//!
-//! The real-time order is not always fully known: clocks differ, records share a timestamp, and a
-//! completion without a process may match several invocations. Such a history is checked under two
-//! bounds ([`Bound`]). A violation under the loosest order is definite, and so is a `holds` verdict
-//! under the tightest order.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use super::alternatives::Alternatives;
-
-/// The amount of real-time order that a check assumes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Bound {
-    /// The recorded order, with all clocks assumed to agree.
-    #[default]
-    Recorded,
-    /// Assumes at least as much order as really existed. The end of each operation is delayed by
-    /// the clock error, but not past the start of the next operation of its process.
-    Tight,
-    /// Assumes only order that certainly existed. The end of each operation is delayed by the full
-    /// clock error, so operations of one process may overlap. This is for models that do not derive
-    /// process order from times.
-    Late,
-    /// Like `Late`, but each operation gets its own client. This is for all other models.
-    Loose,
-}
 
 /// The settings with which the records of a recording are interpreted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,10 +28,6 @@ pub struct Reading {
     pub(crate) has_new_totals: bool,
     /// Whether the sessions in another field have replaced the processes of the file.
     pub(crate) has_other_sessions: bool,
-    /// Nanoseconds by which the clocks of two processes may differ.
-    pub(crate) clock_error: u64,
-    /// The amount of real-time order to assume.
-    pub(crate) bound: Bound,
     /// Whether the file is an application's log, to which Jepsen's conventions do not apply.
     pub(crate) is_textual: bool,
     /// Set if a part of the file that cannot be read could contradict a pass. The text names that part.

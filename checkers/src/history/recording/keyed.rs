@@ -142,9 +142,11 @@ fn is_tuple(tag: &str) -> bool {
     tag.rsplit(['.', '/']).next().is_some_and(|name| matches!(name, "Tuple" | "MapEntry" | "tuple"))
 }
 
-/// Splits a key-value pair. Returns any other value unchanged as the error.
-pub(super) fn split_pair(value: Datum) -> Result<(Datum, Datum), Datum> {
+/// Splits a key-value pair, or the `[key old new]` of a compare-and-set. Returns any other value
+/// unchanged as the error.
+pub(super) fn split_pair(f: &str, value: Datum) -> Result<(Datum, Datum), Datum> {
     match value {
+        Datum::List(mut items) if items.len() == 3 && is_cas(f) => Ok((items.remove(0), Datum::List(items))),
         Datum::List(mut items) if items.len() == 2 => {
             let value = items.pop().unwrap_or(Datum::Nil);
             Ok((items.pop().unwrap_or(Datum::Nil), value))

@@ -1,8 +1,8 @@
 //! A history from any system: one [`Record`] per event, with arbitrary values ([`Datum`]).
 //!
-//! [`crate::formats::import`] reads a file into a [`Recording`]. Its records are paired into
-//! [`RecordedOperation`]s, from which each family of models (registers, transactions, sets, queues
-//! and so on) builds its own input. The types follow `jepsen.history`.
+//! [`crate::formats::import`] reads a file into a [`Recording`], and pairs its records into
+//! [`RecordedOperation`]s to interpret them. The models check the [`History`](super::History) that
+//! is built from the result. The types follow `jepsen.history`.
 //!
 //! The order of the records is the real-time order, because the timestamps of an imported file may
 //! be missing or coarse. Positions start at 0. Values such as `[:append 5 1]` are interpreted by
@@ -21,8 +21,6 @@ mod known_outcomes;
 pub(crate) mod names;
 pub(crate) mod pairing;
 mod size;
-pub(crate) mod summary;
-mod time_bounds;
 mod versioned;
 
 use super::event::{EventType, OpIndex};
@@ -118,9 +116,9 @@ impl Record {
         }
     }
 
-    /// Splits a `[key value]` pair into the two fields. Returns whether the value was a pair.
+    /// Splits a `[key value]` pair into the two fields. Returns whether the value had a key.
     pub(crate) fn split_key(&mut self) -> bool {
-        match keyed::split_pair(std::mem::replace(&mut self.value, Datum::Nil)) {
+        match keyed::split_pair(&self.f, std::mem::replace(&mut self.value, Datum::Nil)) {
             Ok((key, value)) => {
                 self.key = Some(key);
                 self.value = value;
@@ -131,15 +129,6 @@ impl Record {
                 false
             }
         }
-    }
-
-    /// Whether the record has a true field that marks it as final, such as Maelstrom's `:final?`.
-    pub(crate) fn is_marked_final(&self) -> bool {
-        let Some(details) = &self.details else { return false };
-        let is_true = |word: &str| ["true", "yes", "1"].iter().any(|known| word.eq_ignore_ascii_case(known));
-
-        let mut marks = ["final?", "final", "is_final"].into_iter().filter_map(|name| details.get(name));
-        marks.any(|mark| matches!(mark, Datum::Bool(true) | Datum::Int(1)) || mark.as_name().is_some_and(is_true))
     }
 
     /// Adds or replaces an entry of the details.
@@ -199,18 +188,17 @@ impl Recording {
         self.records.iter().filter(move |record| clients.has(&record.process))
     }
 
-    /// Returns a copy with only the records that `predicate` accepts.
-    pub(crate) fn only(&self, predicate: impl Fn(&Record) -> bool) -> Recording {
-        let mut records = Vec::new();
-        let mut reading = self.reading.clone();
-        reading.known.clear();
-        for (record, position) in self.records.iter().zip(0_u32..).filter(|(record, _)| predicate(record)) {
-            if let Some(known) = self.reading.known.get(&position) {
-                reading.known.insert(records.len() as u32, *known);
+    /// Returns the distinct function names of client operations, up to 64 of them.
+    pub(crate) fn function_names(&self) -> Vec<&str> {
+        let mut names: Vec<&str> = Vec::new();
+        for record in self.client_records() {
+            // Imported records share their names, so comparing addresses usually avoids comparing text.
+            let is_known = names.iter().any(|name| std::ptr::eq(*name, &*record.f)) || names.contains(&&*record.f);
+            if !is_known && names.len() < 64 {
+                names.push(&record.f);
             }
-            records.push(record.clone());
         }
-        Recording { records, reading, notes: self.notes.clone(), ..*self }
+        names
     }
 
     /// Whether every operation has a process, which session guarantees require.

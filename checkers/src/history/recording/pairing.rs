@@ -17,8 +17,7 @@ use thiserror::Error;
 use super::anonymous::{CompletionMatch, Unnamed};
 use super::clients::{ByProcess, LazyClients, SYNTHETIC_PROCESS_BASE};
 use super::datum::{Datum, Text};
-use super::interpretation::Bound;
-use super::{Process, Record, Recording, known_outcomes, time_bounds};
+use super::{Process, Record, Recording, known_outcomes};
 use crate::history::event::{EventType, OpIndex, Outcome, ProcessId};
 
 /// A record that conflicts with earlier records.
@@ -46,9 +45,9 @@ pub struct RecordedOperation<'r> {
     /// The outcome.
     pub outcome: Outcome,
     /// A synthetic client number starting at 1, or 0 if the process number identifies the client.
-    pub(super) code: u32,
+    pub(crate) code: u32,
     /// The earliest position at which the operation may have begun if its invocation is ambiguous.
-    pub(super) earliest: u32,
+    pub(crate) earliest: u32,
 }
 
 /// The operations of a recording.
@@ -75,12 +74,8 @@ impl<'r> RecordedOperation<'r> {
     #[inline]
     pub(crate) fn complete(&mut self, record: &'r Record, position: u32) {
         self.completion = Some(record);
-        (self.outcome, self.ended) = match record.kind {
-            EventType::Ok => (Outcome::Ok, Some(position)),
-            EventType::Fail => (Outcome::Fail, Some(position)),
-            EventType::Info => (Outcome::Info, None),
-            EventType::Invoke => unreachable!("the event is a completion"),
-        };
+        self.outcome = record.kind.outcome();
+        self.ended = (self.outcome != Outcome::Info).then_some(position);
     }
 
     /// Returns the index of the invocation, by which explanations refer to the operation.
@@ -96,10 +91,7 @@ impl<'r> RecordedOperation<'r> {
     /// Returns the client, which identifies the session. An operation without a process has its own
     /// client. Explanations show the name of a process instead of its synthetic number.
     pub(crate) fn client(&self) -> ProcessId {
-        match (self.code, &self.invocation.process) {
-            (0, Process::Client(number)) => ProcessId(*number),
-            (code, _) => ProcessId(SYNTHETIC_PROCESS_BASE + u64::from(code)),
-        }
+        client_number(self.code, &self.invocation.process)
     }
 
     /// Returns the function name.
@@ -150,13 +142,100 @@ impl<'r> RecordedOperation<'r> {
     }
 }
 
+/// The fields of an operation that the importer and the models interpret by the same rules.
+pub(crate) trait OperationFields<'r> {
+    fn f(&self) -> &'r str;
+    fn argument(&self) -> &'r Datum;
+    fn result(&self) -> Option<&'r Datum>;
+    /// Returns the details of the invocation.
+    fn details(&self) -> Option<&'r Datum>;
+    fn completion_details(&self) -> Option<&'r Datum>;
+    /// Returns the node that either record names.
+    fn node(&self) -> Option<&'r Text>;
+    /// Returns the error of an operation that failed.
+    fn failure(&self) -> Option<&'r Datum>;
+}
+
+impl<'r> OperationFields<'r> for RecordedOperation<'r> {
+    fn f(&self) -> &'r str {
+        self.f()
+    }
+
+    fn argument(&self) -> &'r Datum {
+        self.argument()
+    }
+
+    fn result(&self) -> Option<&'r Datum> {
+        self.result()
+    }
+
+    fn details(&self) -> Option<&'r Datum> {
+        self.invocation.details.as_deref()
+    }
+
+    fn completion_details(&self) -> Option<&'r Datum> {
+        self.completion?.details.as_deref()
+    }
+
+    fn node(&self) -> Option<&'r Text> {
+        self.invocation.node.as_ref().or_else(|| self.completion?.node.as_ref())
+    }
+
+    fn failure(&self) -> Option<&'r Datum> {
+        let completion =
+            self.completion.filter(|record| self.outcome == Outcome::Fail && record.kind == EventType::Fail);
+        completion?.error.as_deref()
+    }
+}
+
+impl<'r, T: OperationFields<'r>> OperationFields<'r> for &T {
+    fn f(&self) -> &'r str {
+        T::f(self)
+    }
+
+    fn argument(&self) -> &'r Datum {
+        T::argument(self)
+    }
+
+    fn result(&self) -> Option<&'r Datum> {
+        T::result(self)
+    }
+
+    fn details(&self) -> Option<&'r Datum> {
+        T::details(self)
+    }
+
+    fn completion_details(&self) -> Option<&'r Datum> {
+        T::completion_details(self)
+    }
+
+    fn node(&self) -> Option<&'r Text> {
+        T::node(self)
+    }
+
+    fn failure(&self) -> Option<&'r Datum> {
+        T::failure(self)
+    }
+}
+
+/// Returns the number of the client that has a `code` and a process.
+#[inline]
+pub(crate) fn client_number(code: u32, process: &Process) -> ProcessId {
+    match (code, process) {
+        (0, Process::Client(number)) => ProcessId(*number),
+        _ => ProcessId(SYNTHETIC_PROCESS_BASE + u64::from(code)),
+    }
+}
+
 /// The effect of a record on its client.
 pub(crate) enum Step {
     /// The record starts an operation. The caller stores it and sets [`ClientState::open`].
     Begins,
-    /// The record completes the operation with this number.
+    /// The record completes the operation with this number, which must have the same function.
     Ends(usize),
     EndsWithoutInvocation,
+    /// The record starts an operation, although the one with this number is still in flight.
+    Overlaps(usize),
 }
 
 /// The pairing step for one client. Every reader of records uses it, however it stores operations.
@@ -169,32 +248,25 @@ pub(crate) struct ClientState {
 }
 
 impl ClientState {
-    /// Pairs the client's next record. `invocation` looks up an operation by its number. `reused`
-    /// counts the times that a client continues after an indeterminate operation.
+    /// Pairs the client's next record. `reused` counts the times that a client continues after an
+    /// indeterminate operation.
     #[inline]
-    pub(crate) fn step<'r>(
-        &mut self,
-        record: &Record,
-        invocation: impl FnOnce(usize) -> &'r Record,
-        reused: &mut u64,
-    ) -> Result<Step, PairingError> {
-        let was_retired = std::mem::replace(&mut self.is_retired, record.kind == EventType::Info);
-        match (self.open.take(), record.kind) {
+    pub(crate) fn step(&mut self, kind: EventType, reused: &mut u64) -> Step {
+        let was_retired = std::mem::replace(&mut self.is_retired, kind == EventType::Info);
+        match (self.open.take(), kind) {
             (None, EventType::Invoke) => {
                 *reused += u64::from(was_retired);
-                Ok(Step::Begins)
+                Step::Begins
             }
-            (Some(open), EventType::Invoke) => {
-                Err(PairingError { line: record.line, problem: overlap_message(record, invocation(open)) })
-            }
-            (Some(open), _) => require_same_function(record, invocation(open)).map(|()| Step::Ends(open)),
-            (None, _) => Ok(Step::EndsWithoutInvocation),
+            (Some(open), EventType::Invoke) => Step::Overlaps(open),
+            (Some(open), _) => Step::Ends(open),
+            (None, _) => Step::EndsWithoutInvocation,
         }
     }
 }
 
 #[inline]
-fn require_same_function(completion: &Record, invocation: &Record) -> Result<(), PairingError> {
+pub(crate) fn require_same_function(completion: &Record, invocation: &Record) -> Result<(), PairingError> {
     if invocation.f == completion.f {
         return Ok(());
     }
@@ -302,7 +374,7 @@ impl<'r> Pairing<'r> {
     }
 }
 
-/// Pairs all client records in one pass, then applies known outcomes and time bounds.
+/// Pairs all client records in one pass, then applies known outcomes.
 pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError> {
     let records = recording.records.as_slice();
     assert!(u32::try_from(records.len()).is_ok(), "a recording of 2^32 records or more is not supported");
@@ -329,25 +401,25 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
         if state.code == 0 && !matches!(record.process, Process::Client(number) if number < SYNTHETIC_PROCESS_BASE) {
             state.code = pairing.code();
         }
-        let at = match state.client.step(record, |at| pairing.all[at].invocation, &mut pairing.reused)? {
+        let at = match state.client.step(record.kind, &mut pairing.reused) {
             Step::Begins => {
                 state.client.open = Some(pairing.begin(record, position, state.code) as usize);
                 continue;
             }
             Step::Ends(at) => at,
+            Step::Overlaps(at) => return Err(overlap_error(record, pairing.all[at].invocation)),
             Step::EndsWithoutInvocation => {
                 pairing.without_invocation += 1;
                 pairing.begin(record, state.last_ended, state.code) as usize
             }
         };
-        pairing.all[at].complete(record, position);
+        pairing.end(at as u32, record, position)?;
         state.last_ended = position;
         unnamed.ended(position);
     }
 
     let Pairing { mut all, codes, reused, without_invocation, first_ambiguous } = pairing;
     let reading = &recording.reading;
-    let mut out_of_order = without_invocation > 0;
     if !reading.known.is_empty() {
         known_outcomes::apply(&mut all, records, reading, codes);
     }
@@ -357,12 +429,7 @@ pub(super) fn pair(recording: &Recording) -> Result<Operations<'_>, PairingError
             operation.began = 0;
             operation.ended = operation.ended.map(|_| records.len() as u32);
         }
-        out_of_order = false;
-    } else if reading.bound != Bound::Recorded {
-        time_bounds::apply(&mut all, records, reading);
-        out_of_order = true;
-    }
-    if out_of_order {
+    } else if without_invocation > 0 {
         all.sort_by_cached_key(|operation| operation.began);
     }
 
@@ -376,10 +443,12 @@ fn with_article(f: &str) -> String {
     format!("{article} {f}")
 }
 
-fn overlap_message(record: &Record, open: &Record) -> String {
+pub(crate) fn overlap_error(record: &Record, open: &Record) -> PairingError {
     let process = &record.process;
     let f = &record.f;
-    format!("{process} starts {} while its {} from line {} is still in flight", with_article(f), open.f, open.line)
+    let problem =
+        format!("{process} starts {} while its {} from line {} is still in flight", with_article(f), open.f, open.line);
+    PairingError { line: record.line, problem }
 }
 
 fn mismatch_message(record: &Record, open: &Record) -> String {

@@ -11,9 +11,13 @@ impl Record {
 
     /// The memory that the values of the record have allocated.
     pub(crate) fn heap_bytes(&self) -> u64 {
+        (heap_bytes(&self.value) + self.key.as_ref().map_or(0, heap_bytes) + self.remark_bytes()) as u64
+    }
+
+    /// The memory that the error and the details have allocated.
+    pub(crate) fn remark_bytes(&self) -> usize {
         let boxed = |value: Option<&Datum>| value.map_or(0, |value| size_of::<Datum>() + heap_bytes(value));
-        let inline = heap_bytes(&self.value) + self.key.as_ref().map_or(0, heap_bytes);
-        (inline + boxed(self.error.as_deref()) + boxed(self.details.as_deref())) as u64
+        boxed(self.error.as_deref()) + boxed(self.details.as_deref())
     }
 }
 

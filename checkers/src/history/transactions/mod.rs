@@ -7,15 +7,21 @@
 //! Transactions are in invocation order. `invoked` and `completed` use one scale for all processes:
 //! either positions in the recording or nanoseconds.
 
+pub(crate) mod converter;
 mod list_store;
 pub(crate) mod micro_operations;
 pub mod notation;
 
+use std::collections::BTreeMap;
+
 use thiserror::Error;
 
 use super::event::{OpIndex, Outcome, ProcessId};
+use super::recording::Process;
 use crate::util::hash::{Interner, PairInterner};
 use list_store::SharedPrefix;
+
+pub use converter::TransactionsError;
 
 /// An interned key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -124,6 +130,8 @@ pub struct TransactionHistory {
     /// The texts of the values that are not stored as plain integers.
     values: Interner,
     sessions: u32,
+    /// The processes that explanations do not name by their number.
+    process_names: BTreeMap<ProcessId, Process>,
     untimed: bool,
     /// The commit number of each transaction. Empty if there are none.
     versions: Vec<Option<u64>>,
@@ -179,6 +187,12 @@ impl TransactionHistory {
     /// Whether no transaction has a process, so that there are no sessions.
     pub fn has_no_sessions(&self) -> bool {
         !self.transactions.is_empty() && self.transactions.iter().all(Transaction::is_unnamed)
+    }
+
+    /// Returns the process of a transaction, as the history names it.
+    pub(crate) fn process(&self, transaction: &Transaction) -> Process {
+        let unnamed = if transaction.is_unnamed() { Process::Unnamed } else { Process::Client(transaction.process.0) };
+        self.process_names.get(&transaction.process).cloned().unwrap_or(unnamed)
     }
 
     /// The name of a key.
@@ -273,6 +287,14 @@ impl TransactionHistoryBuilder {
             outcome: Outcome::Info,
             first_operation: self.history.operations.len() as u32,
         });
+    }
+
+    /// Sets the name under which explanations show the process of the current transaction.
+    pub(super) fn name_process(&mut self, name: &Process) {
+        let process = self.history.transactions.last().expect("a transaction was begun").process;
+        if *name != Process::Client(process.0) {
+            self.history.process_names.entry(process).or_insert_with(|| name.clone());
+        }
     }
 
     /// Begins a transaction that has no process. It forms its own session.

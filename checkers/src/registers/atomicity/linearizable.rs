@@ -27,29 +27,32 @@
 //! linearizability: sorting the operations by version, with each write before its reads, respects
 //! real time. If no such order is found, the search decides.
 
-use std::collections::BTreeSet;
-
 use super::sequential;
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::checker::per_key::has_nothing_to_judge;
 use crate::checker::read_results::is_read;
 use crate::checker::semantics::Semantics;
-use crate::checker::shape::{Shape, is_acknowledgement, is_composite};
+use crate::checker::shape::{Shape, is_composite};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Needs, OrderOfWrites, Properties, RefutedBy, RegisterProperties, TimeOrder};
-use crate::history::by_key::by_key;
-use crate::history::event::{Function, History};
+use crate::history::History;
+use crate::history::by_key::{KeyHistory, by_key};
+use crate::history::event::Function;
+use crate::history::ignorable::is_acknowledgement;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
+use crate::history::registers::NotRegisters;
 use crate::history::registers::Registers;
-use crate::history::registers::from_recording::{begins_as_zero, register_function};
 use crate::registers::fast_path;
-use crate::registers::versions::check::{check_guarantee, initial_verdict};
+use crate::registers::input::not_registers;
+use crate::registers::versions::check::{check_keys_by_versions, initial_verdict};
 use crate::registers::versions::deletes::explains_reads_by_time_order;
 use crate::registers::versions::graph::VersionGraph;
 use crate::registers::versions::linearization::has_linearization;
-use crate::search::check::{check_duplicate_writes, check_recording, confirm_by_search};
+use crate::search::check::{check_history, check_keys};
 use crate::search::conditional::{self, Order};
+use crate::verdict::combine::Vacuous;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -83,7 +86,7 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
     ..Vocabulary::of(&[
         Signature { matches: |op| is_register_read(op.f()), argument: Shape::Nothing, result: Shape::Any },
         Signature {
-            matches: |op| register_function(op.f()) == Some(Function::Write) || op.f() == "append",
+            matches: |op| Function::of_register(op.f()) == Some(Function::Write) || op.f() == "append",
             argument: Shape::Any,
             result: Shape::Acknowledgement,
         },
@@ -97,7 +100,7 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
             }),
         },
         Signature {
-            matches: |op| register_function(op.f()) == Some(Function::Delete),
+            matches: |op| Function::of_register(op.f()) == Some(Function::Delete),
             argument: Shape::Nothing,
             result: Shape::Acknowledgement,
         },
@@ -105,11 +108,11 @@ pub(crate) static OPERATIONS: Vocabulary = Vocabulary {
 };
 
 fn is_register_read(f: &str) -> bool {
-    is_read(f) || register_function(f) == Some(Function::Read)
+    is_read(f) || Function::of_register(f) == Some(Function::Read)
 }
 
 /// Finds reads that return a different kind of value than every write stores.
-fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
+fn conflicts(operations: &[PairedOperation<'_>]) -> Vec<Conflict> {
     let mut writes_scalars = false;
     let mut writes_collections = false;
     let mut scalar_reads = false;
@@ -124,7 +127,7 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
             }
             "append" => return Vec::new(),
             "cas" | "compare-and-set" => operation.argument().items().and_then(<[Datum]>::last),
-            f if register_function(f).is_some() => Some(operation.argument()).filter(|value| !value.is_nil()),
+            f if Function::of_register(f).is_some() => Some(operation.argument()).filter(|value| !value.is_nil()),
             _ => None,
         };
         writes_scalars |= written.is_some_and(|value| !is_composite(value));
@@ -135,7 +138,7 @@ fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
         (false, true) if scalar_reads => (is_scalar, "clients only write collections to the register"),
         _ => return Vec::new(),
     };
-    let conflicts = |op: &RecordedOperation<'_>| is_register_read(op.f()) && op.result().is_some_and(is_other_kind);
+    let conflicts = |op: &PairedOperation<'_>| is_register_read(op.f()) && op.result().is_some_and(is_other_kind);
     operations.iter().enumerate().filter(|(_, op)| conflicts(op)).map(|(at, _)| (at, clause)).collect()
 }
 
@@ -148,146 +151,77 @@ pub(crate) fn prove_by_zones(registers: &Registers, is_run: bool, options: &Chec
     fast_path::holds(initial_verdict(CHECKER.name, GUARANTEE, options), GUARANTEE, registers, is_run)
 }
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let verdict = check_values(case, options);
-    match case.recording.as_ref() {
-        Some(recording) if case.registers.is_none() && options.real_time_writes => {
-            conditional::confirm(verdict, recording, Order::RealTime, options)
-        }
-        _ => verdict,
-    }
-}
-
-/// Chooses between the version graph and the search, depending on the form of the history and on
-/// whether its values are unique.
-fn check_values(case: &Case, options: &CheckOptions) -> Verdict {
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    let options = context.options;
     if !options.real_time_writes {
         let reason = "Linearizability requires real-time order, but the option `real_time_writes` is false.";
         return Verdict::new(CHECKER.name).unknown(Reason::NotApplicable, reason);
     }
 
-    let has_versions = case.recording.iter().flat_map(|it| &it.records).any(|record| record.version.is_some());
-    // The zone test does not count the reads near faults, and does not validate recorded versions.
-    if case.registers.is_none()
-        && case.faults.is_empty()
-        && !has_versions
-        && let Some(verdict) =
-            case.registers().ok().and_then(|registers| prove_by_zones(&registers, case.is_run(), options))
-    {
-        return verdict;
-    }
-
-    // The case contains only an imported history.
-    if let Some(recording) = &case.recording
-        && case.history.operations.is_empty()
-        && case.registers.is_none()
-    {
-        // Use the fast version graph only if values are unique, which is rare in imported
-        // histories. Recorded versions must be validated, which `check_recording` does.
-        return match case.named_history() {
-            Ok(history) if !has_versions && by_key(&history).iter().all(|key| key.duplicate.is_none()) => {
-                let case = Case {
-                    history: history.into_owned(),
-                    phases: case.phases.clone(),
-                    faults: case.faults.clone(),
-                    ..Case::default()
-                };
-                let verdict = check_guarantee(CHECKER.name, GUARANTEE, &case, options);
-                if verdict.judgement == Judgement::Violated && begins_as_zero(recording) {
-                    // A read of 0 may have observed the initial value rather than a write of 0.
-                    check_recording(CHECKER.name, recording, options).unwrap_or(verdict)
-                } else if verdict.judgement == Judgement::Violated {
-                    verdict
-                } else {
-                    let verdict = confirm_null_reads(&case.history, options, verdict);
-                    // The search also counts a read after the first write as evidence, even if no
-                    // version was overwritten.
-                    let by_operations = || check_recording(CHECKER.name, recording, options).ok();
-                    let holds = |found: &Verdict| found.judgement == Judgement::Holds;
-                    match verdict.judgement {
-                        Judgement::Unknown => by_operations().filter(holds).unwrap_or(verdict),
-                        _ => verdict,
-                    }
+    // Only the search knows compare-and-set and appends, and validates recorded versions.
+    let search = || check_history(CHECKER.name, history, options);
+    let verdict = match history.registers() {
+        Ok(registers) if !history.has_versions() && history.has_real_time() => {
+            let verdict = check_registers(registers, context);
+            match verdict.judgement {
+                // A read of 0 may have observed the initial value rather than a write of 0.
+                Judgement::Violated | Judgement::Unknown if history.starts_at_zero() => search().unwrap_or(verdict),
+                // The search also counts a read after the first write as evidence.
+                Judgement::Unknown if has_nothing_to_judge(&verdict) && context.run.history.operations.is_empty() => {
+                    search().ok().filter(|found| found.judgement == Judgement::Holds).unwrap_or(verdict)
                 }
+                _ => verdict,
             }
-            _ => check_recording(CHECKER.name, recording, options).unwrap_or_else(|reason| {
-                let reason = format!("The history does not consist of register or append operations: {reason}.");
-                Verdict::new(CHECKER.name).unknown(Reason::NotApplicable, reason)
-            }),
-        };
-    }
-
-    // The case contains only a `Registers` history. Try it as it is, before converting it.
-    if let Some(registers) = &case.registers
-        && case.history.operations.is_empty()
-        && case.faults.is_empty()
-    {
-        let verdict = check_guarantee(CHECKER.name, GUARANTEE, case, options);
-        let is_deleted = || registers.ops.iter().any(|op| op.f == Function::Delete && op.is_change());
-        if verdict.judgement == Judgement::Holds && !is_deleted() {
-            return verdict;
         }
-    }
-
-    let Ok(history) = case.named_history() else {
-        return check_guarantee(CHECKER.name, GUARANTEE, case, options);
+        Err(unfit @ NotRegisters::Collections) => return not_registers(CHECKER.name, unfit),
+        _ => search().unwrap_or_else(|reason| {
+            let reason = format!("The history does not consist of register or append operations: {reason}.");
+            Verdict::new(CHECKER.name).unknown(Reason::NotApplicable, reason)
+        }),
     };
-    let duplicate_keys: BTreeSet<String> =
-        by_key(&history).iter().filter(|key| key.duplicate.is_some()).map(|key| key.key.to_owned()).collect();
-    if duplicate_keys.is_empty() {
-        let verdict = check_guarantee(CHECKER.name, GUARANTEE, case, options);
-        return if verdict.judgement == Judgement::Violated {
-            verdict
-        } else {
-            confirm_null_reads(&history, options, verdict)
-        };
-    }
-
-    // Check the keys with unique values by the version graph, and the other keys by the search.
-    let mut unique = history.clone().into_owned();
-    let mut duplicated = history.into_owned();
-    unique.operations.retain(|operation| !duplicate_keys.contains(&operation.key));
-    duplicated.operations.retain(|operation| duplicate_keys.contains(&operation.key));
-    let case = Case { history: unique, phases: case.phases.clone(), faults: case.faults.clone(), ..Case::default() };
-    let fast = check_guarantee(CHECKER.name, GUARANTEE, &case, options);
-    if fast.judgement == Judgement::Violated {
-        return fast;
-    }
-
-    let fast = confirm_null_reads(&case.history, options, fast);
-    if fast.judgement == Judgement::Violated {
-        return fast;
-    }
-    check_duplicate_writes(&duplicated, options, fast)
+    conditional::confirm(verdict, history, Order::RealTime, options)
 }
 
-/// Completes a verdict in which the version graph found no violation. The graph can miss violations
-/// among `null` reads that may have observed a delete. If no version order explains those reads,
-/// this function runs the search on their keys.
-fn confirm_null_reads(history: &History, options: &CheckOptions, verdict: Verdict) -> Verdict {
-    if history.operations.iter().all(|operation| operation.f != Function::Delete) {
+/// Checks plain registers. Each key gets the fastest algorithm that can decide it.
+pub(crate) fn check_registers(registers: &Registers, context: &Context<'_>) -> Verdict {
+    // The zone test does not count the reads near faults.
+    if context.run.faults.is_empty()
+        && let Some(verdict) = prove_by_zones(registers, context.is_run(), context.options)
+    {
         return verdict;
     }
-    let keys = by_key(history);
-    let ambiguous_keys = keys.iter().filter(|key| {
-        let first = key.deletes.iter().map(|delete| key.operation(*delete).invoked).min();
-        let may_follow_delete = |read: &u32| {
-            let read = key.operation(*read);
-            read.value.is_none() && first <= read.completed
-        };
-        first.is_some()
-            && key.reads.iter().any(may_follow_delete)
-            && !has_linearization(key)
-            && !explains_reads_by_time_order(
-                &VersionGraph::new(key, GUARANTEE, &Semantics::of_history(true)),
-                GUARANTEE,
-            )
-    });
-    let ambiguous_keys: BTreeSet<&str> = ambiguous_keys.map(|key| key.key).collect();
-    if ambiguous_keys.is_empty() {
-        return verdict;
+
+    let keys = by_key(registers);
+    let (unique, repeated): (Vec<_>, Vec<_>) = keys.iter().partition(|key| key.duplicate.is_none());
+    let semantics = Semantics::of_history(true);
+    let by_versions = check_keys_by_versions(CHECKER.name, GUARANTEE, registers, &unique, context, &semantics);
+    let search = |keys: &[&KeyHistory<'_>]| check_keys(CHECKER.name, registers, keys, context.options);
+
+    let mut parts = Vec::new();
+    if !repeated.is_empty() {
+        parts.push(search(&repeated));
     }
-    let unresolved = history.operations.iter().filter(|operation| ambiguous_keys.contains(operation.key.as_str()));
-    let unresolved = History { operations: unresolved.cloned().collect(), has_collections: false, notes: Vec::new() };
-    confirm_by_search(&unresolved, options, verdict)
+    if by_versions.judgement != Judgement::Violated {
+        let undecided: Vec<_> =
+            unique.iter().copied().filter(|key| has_undecided_null_reads(key, &semantics)).collect();
+        let mut found = search(&undecided);
+        if found.judgement != Judgement::Holds && !has_nothing_to_judge(&found) {
+            // The version graph has already counted the evidence of these keys.
+            found.evidence.retain(|name, _| Reason::find(name).is_some());
+            parts.push(found);
+        }
+    }
+    if !unique.is_empty() || parts.is_empty() {
+        parts.push(by_versions);
+    }
+    Verdict::combine(parts, Vacuous::Neutral)
+}
+
+/// Whether the version graph can miss a violation among the `null` reads of a key, because no version
+/// order is known to match them to its deletes.
+fn has_undecided_null_reads(key: &KeyHistory<'_>, semantics: &Semantics) -> bool {
+    let Some(first) = key.deletes.first().map(|delete| key.operation(*delete).invoked) else { return false };
+    key.reads.iter().map(|read| key.operation(*read)).any(|read| read.absent && first <= read.completed)
+        && !has_linearization(key)
+        && !explains_reads_by_time_order(&VersionGraph::new(key, GUARANTEE, semantics), GUARANTEE)
 }

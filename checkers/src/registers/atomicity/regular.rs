@@ -5,11 +5,12 @@
 //! This is weaker than linearizability: during a write, one read may return the new value and a
 //! later read the old value. Operations with tied times are concurrent. Values may repeat.
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, RefutedBy, RegisterProperties, TimeOrder};
+use crate::history::History;
+use crate::registers::input::with_registers;
 use crate::registers::intervals::{Guarantee, check_intervals};
 use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
 
 /// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
@@ -23,9 +24,8 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    match case.registers() {
-        Ok(registers) => check_intervals(CHECKER.name, Guarantee::Regular, &registers, options),
-        Err(unknown) => unknown.verdict(CHECKER.name),
-    }
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    with_registers(CHECKER.name, history, |registers| {
+        check_intervals(CHECKER.name, Guarantee::Regular, registers, context.options)
+    })
 }

@@ -10,9 +10,10 @@
 //! A *session* is the sequence of operations of one client. A *version* is the state of a key that
 //! one write or delete produced.
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
+use crate::history::History;
 use crate::registers::versions::check::check_guarantee;
 use crate::search::conditional::{self, Order};
 use crate::search::sessions;
@@ -41,16 +42,11 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Every operation must reflect all earlier operations of its own session.
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Everything, real_time: false };
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let options = CheckOptions { real_time_writes: false, ..options.clone() };
-    let verdict = check_guarantee(CHECKER.name, GUARANTEE, case, &options);
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    let options = CheckOptions { real_time_writes: false, ..context.options.clone() };
+    let verdict = check_guarantee(CHECKER.name, GUARANTEE, history, &context.with_options(&options));
 
     let needs_search = matches!(verdict.reason(), Some(Reason::NotApplicable | Reason::Ambiguous));
-    let recording = if needs_search && case.history.operations.is_empty() { case.recording.as_ref() } else { None };
-    let searched = recording.and_then(|recording| sessions::check_recording(CHECKER.name, recording, &options));
-    let verdict = searched.unwrap_or(verdict);
-    match &case.recording {
-        Some(recording) => conditional::confirm(verdict, recording, Order::Sessions, &options),
-        None => verdict,
-    }
+    let searched = if needs_search { sessions::check_history(CHECKER.name, history, &options) } else { None };
+    conditional::confirm(searched.unwrap_or(verdict), history, Order::Sessions, &options)
 }

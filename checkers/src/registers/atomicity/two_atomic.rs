@@ -16,14 +16,18 @@ use std::collections::BTreeSet;
 
 use hearsay_support::parallel;
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
-use crate::history::event::{Function, History, Outcome};
+use crate::history::History;
+use crate::history::by_key::by_key;
+use crate::history::event::{Function, Outcome};
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers};
+use crate::registers::input::with_registers;
 use crate::search::check::{PriorCounts, check_two_atomic};
 use crate::search::shortcuts::two_atomic::{Access, TimingResult, check_last_two};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::no_real_time;
 
 /// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {
@@ -38,28 +42,16 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// Tries the zone algorithm on every key, and passes the unproven keys to the general check.
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    // `held` is the set of keys that are proven 2-atomic.
-    let mut held = BTreeSet::new();
-    let mut counted = PriorCounts::default();
-    if let Ok(registers) = case.registers()
-        && registers.clock != Clock::Nothing
-    {
-        (held, counted) = keys_that_hold(&registers, options);
-        if held.len() == registers.keys.len() {
-            return check_two_atomic(CHECKER.name, &History::default(), options, counted);
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    with_registers(CHECKER.name, history, |registers| {
+        if registers.clock == Clock::Nothing {
+            return Verdict::new(CHECKER.name).inconclusive(no_real_time());
         }
-    }
-    // The remaining keys need the full history, which has the names for an explanation.
-    match case.named_history() {
-        Ok(mut history) => {
-            if !held.is_empty() {
-                history.to_mut().operations.retain(|operation| !held.contains(&operation.key));
-            }
-            check_two_atomic(CHECKER.name, &history, options, counted)
-        }
-        Err(unknown) => unknown.verdict(CHECKER.name),
-    }
+        let (held, counted) = keys_that_hold(registers, context.options);
+        let mut others = if held.len() == registers.keys.len() { Vec::new() } else { by_key(registers) };
+        others.retain(|key| !held.contains(key.key));
+        check_two_atomic(CHECKER.name, registers, &others, context.options, counted)
+    })
 }
 
 /// Returns the keys that the zone algorithm proves 2-atomic, with their evidence counts.

@@ -7,11 +7,12 @@
 //!
 //! Unlike in causal memory, the reads of one session do not constrain other sessions.
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
+use crate::history::History;
+use crate::registers::input::with_registers;
 use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
 
 /// The registry entry of this model. A single pass over the history can prove the model by showing
 /// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
@@ -30,9 +31,8 @@ pub(crate) const CHECKER: Checker = Checker {
     check,
 };
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    match case.registers() {
-        Ok(registers) => check_visibility(CHECKER.name, Model::Pram, &registers, options),
-        Err(unknown) => unknown.verdict(CHECKER.name),
-    }
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    with_registers(CHECKER.name, history, |registers| {
+        check_visibility(CHECKER.name, Model::Pram, registers, context.options)
+    })
 }

@@ -9,12 +9,12 @@
 //! one write or delete produced.
 
 use super::monotonic_reads;
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
+use crate::history::History;
 use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
 
 /// The registry entry of this model. A single pass over the history can prove the model by showing
 /// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
@@ -39,6 +39,6 @@ pub(crate) const CHECKER: Checker = Checker {
 /// sessions.
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::Reads, real_time: true };
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    check_guarantee(CHECKER.name, GUARANTEE, case, options)
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    check_guarantee(CHECKER.name, GUARANTEE, history, context)
 }

@@ -13,11 +13,11 @@
 //! - The writes of each session appear in the order in which the session made them.
 //! - No read returns a version of a key that is older than a version that its session has seen.
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
+use crate::history::History;
 use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
 
 /// The registry entry of this model. A single pass over the history can prove the model by showing
 /// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
@@ -38,6 +38,6 @@ pub(crate) const CHECKER: Checker = Checker {
 
 /// Runs the shared visibility check. `WritesAndReads` orders the writes of a session among
 /// themselves, and likewise its reads.
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    super::across_keys::check(CHECKER.name, SessionEdges::WritesAndReads, case, options)
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    super::across_keys::check(CHECKER.name, SessionEdges::WritesAndReads, history, context)
 }

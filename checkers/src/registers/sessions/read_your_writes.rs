@@ -4,12 +4,12 @@
 //! A *session* is the sequence of operations of one client. A *version* is the state of a key that
 //! one write or delete produced.
 
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
+use crate::history::History;
 use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
 
 /// The registry entry of this model. A single pass over the history can prove the model by showing
 /// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the
@@ -32,6 +32,6 @@ pub(crate) const CHECKER: Checker = Checker {
 /// A read must reflect the earlier writes of its own session. Other sessions do not constrain it.
 const GUARANTEE: Guarantee = Guarantee { session: SessionGuarantee::OwnWrites, real_time: false };
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    check_guarantee(CHECKER.name, GUARANTEE, case, options)
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    check_guarantee(CHECKER.name, GUARANTEE, history, context)
 }

@@ -20,7 +20,7 @@ use fixedbitset::FixedBitSet;
 use super::client_contexts::ClientContexts;
 use super::delete_choice;
 use crate::checker::semantics::Semantics;
-use crate::history::event::{Function, History, OpIndex, Operation, Outcome, ProcessId};
+use crate::history::event::{Function, OpIndex, Operation, Outcome, ProcessId, RunHistory};
 use crate::history::siblings::values_read;
 use crate::util::text::counted;
 use crate::verdict::budget::Budget;
@@ -147,7 +147,7 @@ type Violation = (&'static str, Vec<OpIndex>, String);
 pub(crate) fn check(
     name: &str,
     scope: Scope,
-    history: &History,
+    history: &RunHistory,
     options: &CheckOptions,
     semantics: &Semantics,
 ) -> Verdict {

@@ -19,18 +19,24 @@ use super::explanation::{Explanation, explain_cycle, explain_finding};
 use super::graph::{Node, Version, VersionGraph};
 use super::linearization::has_linearization;
 use super::null_reads::{self, Decision};
-use crate::checker::case::{Case, FaultWindow};
+use crate::checker::case::FaultWindow;
+use crate::checker::context::Context;
+
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::semantics::Semantics;
+use crate::history::History;
 use crate::history::by_key::{KeyHistory, by_key};
-use crate::history::event::{History, Operation};
+use crate::history::registers::{Clock, RegisterOp, Registers};
+use crate::history::time_bounds::Bound;
 use crate::registers::fast_path;
+use crate::registers::input::with_registers;
 use crate::search::check::is_linearizable;
 use crate::util::partial_order::find_cycle;
 use crate::util::text::counted;
+use crate::verdict::combine::Vacuous;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, KindCount, Verdict};
+use crate::verdict::reason::{Reason, no_real_time};
+use crate::verdict::{Judgement, Verdict};
 
 /// The maximum number of stale reads per key from which to search for a shortest cycle.
 const HINTS_MAX: usize = 8;
@@ -66,78 +72,71 @@ fn verdict_with_assumptions(
     verdict
 }
 
-/// Checks every key of a case against a guarantee.
-pub(crate) fn check_guarantee(checker: &str, guarantee: Guarantee, case: &Case, options: &CheckOptions) -> Verdict {
-    check_guarantee_with(checker, guarantee, case, options, &Semantics::of_history(options.real_time_writes))
+/// Checks every key of a history against a guarantee.
+pub(crate) fn check_guarantee(
+    checker: &str,
+    guarantee: Guarantee,
+    history: &History<'_>,
+    context: &Context<'_>,
+) -> Verdict {
+    with_registers(checker, history, |registers| {
+        // The zone test does not count the reads near faults, and takes the order of a session from its times.
+        let suits_zones = context.run.faults.is_empty() && history.source.bound.0 != Bound::Late;
+        let begun = suits_zones.then(|| initial_verdict(checker, guarantee, context.options));
+        begun.and_then(|verdict| fast_path::holds(verdict, guarantee, registers, context.is_run())).unwrap_or_else(
+            || {
+                let semantics = Semantics::of_history(context.options.real_time_writes);
+                check_guarantee_with(checker, guarantee, registers, context, &semantics)
+            },
+        )
+    })
 }
 
 /// Checks a guarantee with the sessions and the order of writes that `semantics` describes.
 pub(crate) fn check_guarantee_with(
     checker: &str,
     guarantee: Guarantee,
-    case: &Case,
-    options: &CheckOptions,
+    registers: &Registers,
+    context: &Context<'_>,
     semantics: &Semantics,
 ) -> Verdict {
-    let mut verdict = verdict_with_assumptions(checker, guarantee, options, semantics);
-    if let Some(registers) = &case.registers
-        && case.history.operations.is_empty()
-        && case.faults.is_empty()
-        && let Some(fast_verdict) = fast_path::holds(verdict.clone(), guarantee, registers, case.is_run())
-    {
-        return fast_verdict;
+    if guarantee.real_time && registers.clock == Clock::Nothing {
+        return Verdict::new(checker).inconclusive(no_real_time());
     }
+    let keys = by_key(registers);
+    check_keys_by_versions(checker, guarantee, registers, &Vec::from_iter(&keys), context, semantics)
+}
 
-    let near_faults = NearFaults::new(&case.faults, options.fault_aftermath);
+/// Like [`check_guarantee_with`], for some keys.
+pub(crate) fn check_keys_by_versions(
+    checker: &str,
+    guarantee: Guarantee,
+    registers: &Registers,
+    keys: &[&KeyHistory<'_>],
+    context: &Context<'_>,
+    semantics: &Semantics,
+) -> Verdict {
+    let options = context.options;
+    let near_faults = NearFaults::new(&context.run.faults, options.fault_aftermath);
+    let check = KeyCheck { checker, guarantee, registers, options, semantics, near_faults };
     let mut counts = Counts::default();
-    // The shortest violation among all keys, with its length.
-    let mut best: Option<(usize, Explanation)> = None;
-    let mut found: Vec<(&'static str, u64)> = Vec::new();
-    let mut unknown_reasons = Vec::new();
-
-    let history = match case.named_history() {
-        Ok(history) => history,
-        Err(unknown) => return unknown.verdict(checker),
-    };
-    let keys = by_key(&history);
-    let results =
-        parallel::map(&keys, options.threads, |key| check_key(key, guarantee, options, semantics, &near_faults));
-    for key in results {
-        let KeyResult { counts: key_result, violations, kinds, best: violation, unproven } = match key {
-            Ok(key_result) => key_result,
-            Err(duplicate_message) => {
-                unknown_reasons.push(duplicate_message);
-                continue;
-            }
-        };
-
-        counts.add(&key_result);
-        unknown_reasons.extend(unproven);
-        verdict.violations += violations;
-        found.extend(kinds);
-        if let Some((length, kind, explanation)) = violation
-            && best.as_ref().is_none_or(|(shortest, _)| length < *shortest)
-        {
-            verdict.kinds = vec![KindCount { kind: kind.to_owned(), count: 0 }];
-            best = Some((length, explanation));
-        }
+    // The verdict of each key that does not hold, with the length of its counterexample.
+    let mut parts = Vec::new();
+    for (key_counts, part) in parallel::map(keys, options.threads, |key| check.run(key)) {
+        counts.add(&key_counts);
+        parts.extend(part);
     }
 
     // A run chooses its workload, so it has to test the keys that are overwritten.
-    if !case.is_run() {
+    if !context.is_run() {
         counts.possibly_stale = counts.constrained;
     }
+    let mut verdict = verdict_with_assumptions(checker, guarantee, options, semantics);
     counts.record_evidence(&mut verdict);
-    for (kind, count) in found.into_iter().filter(|(_, count)| *count > 0) {
-        verdict.found(kind, count);
-    }
-    if let Some((_, explanation)) = best {
-        verdict.judgement = Judgement::Violated;
-        verdict.explanation = explanation.sentences;
-        for operation in explanation.operations {
-            verdict.involve(operation);
-        }
-        return verdict;
+    if !parts.is_empty() {
+        parts.sort_by_key(|(length, _)| *length);
+        let others = Verdict { judgement: Judgement::Holds, ..verdict };
+        return Verdict::combine(parts.into_iter().map(|(_, part)| part).chain([others]).collect(), Vacuous::Undecided);
     }
 
     let seen = match (guarantee.session, guarantee.real_time) {
@@ -146,12 +145,9 @@ pub(crate) fn check_guarantee_with(
         (SessionGuarantee::OwnWrites, _) => "its session had written",
         (SessionGuarantee::Everything, _) => "any client had written or read",
     };
-    if let Some(message) = unknown_reasons.into_iter().next() {
-        return verdict.unknown(Reason::Ambiguous, message);
-    }
     if counts.possibly_stale == 0 {
         let version =
-            if case.is_run() { "a version that overwrote an acknowledged write" } else { "a value of its key" };
+            if context.is_run() { "a version that overwrote an acknowledged write" } else { "a value of its key" };
         let reason = format!(
             "No read could have been stale ({} checked): none began after {seen} {version}.",
             counted(counts.reads, "read"),
@@ -169,121 +165,108 @@ pub(crate) fn check_guarantee_with(
     verdict.because(Judgement::Holds, message)
 }
 
-/// The result for one key.
-struct KeyResult {
-    counts: Counts,
-    violations: u64,
-    /// The number of violations of each kind.
-    kinds: Vec<(&'static str, u64)>,
-    /// The length, kind and explanation of the shortest violation.
-    best: Option<(usize, &'static str, Explanation)>,
-    /// The reason why the guarantee is unproven although no violation was found.
-    unproven: Option<String>,
-}
-
-/// Checks one key. The error explains why the key cannot be checked.
-fn check_key(
-    key: &KeyHistory<'_>,
+/// The inputs that the checks of all keys share.
+struct KeyCheck<'c> {
+    checker: &'c str,
     guarantee: Guarantee,
-    options: &CheckOptions,
-    semantics: &Semantics,
-    near_faults: &NearFaults,
-) -> Result<KeyResult, String> {
-    if let Some(message) = key.duplicate_message() {
-        // The linearizability checker passes such keys to the search itself.
-        let is_searched = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
-        // For other guarantees, look for a violation among the values that are unique.
-        let unique = if is_searched { History::default() } else { without_repeated_values(key) };
-        let unique_result =
-            by_key(&unique).first().map(|key| check_key(key, guarantee, options, semantics, near_faults));
-        return unique_result.and_then(Result::ok).filter(|key_result| key_result.violations > 0).ok_or(message);
-    }
+    registers: &'c Registers,
+    options: &'c CheckOptions,
+    semantics: &'c Semantics,
+    near_faults: NearFaults,
+}
 
-    let graph = VersionGraph::new(key, guarantee, semantics);
-    let mut hints: Vec<u32> = graph.stale.iter().map(|(_, node)| *node).take(HINTS_MAX).collect();
-    hints.dedup();
-    let cycle = find_cycle(graph.nodes.len(), &graph.families, &hints);
-    assert!(cycle.is_some() || graph.stale.is_empty(), "a stale read of {} contradicts nothing", key.key);
-
-    // Count the reads that are wrong by themselves. A cycle counts as one more violation only if no
-    // stale read accounts for it.
-    let direct = graph.findings.len() + graph.stale.len();
-    let mut violations = if cycle.is_some() { direct.max(graph.findings.len() + 1) } else { direct } as u64;
-    let mut kinds: Vec<(&'static str, u64)> = graph.findings.iter().map(|finding| (finding.kind(), 1)).collect();
-    match (graph.stale.len() as u64, &cycle) {
-        (0, Some(_)) => kinds.push((CONTRADICTION, 1)),
-        (stale, _) => kinds.push((STALE_READ, stale)),
-    }
-
-    let mut best = match (graph.findings.first(), &cycle) {
-        (Some(finding), _) => Some((1, finding.kind(), explain_finding(&graph, *finding))),
-        (None, Some(cycle)) => {
-            let kind = if graph.stale.is_empty() { CONTRADICTION } else { STALE_READ };
-            Some((cycle.len(), kind, explain_cycle(&graph, cycle)))
+impl KeyCheck<'_> {
+    /// Returns the counts of a key. Unless the key holds, also returns the length of its counterexample
+    /// and its verdict.
+    fn run(&self, key: &KeyHistory<'_>) -> (Counts, Option<(usize, Verdict)>) {
+        let ambiguous = |message: String| Some((0, Verdict::new(self.checker).unknown(Reason::Ambiguous, message)));
+        if let Some(message) = key.duplicate_message(|value| self.registers.text_of(value)) {
+            // A violation among the unique values is also a violation of the key.
+            let (counts, part) = self.run(&key.without_repeated_values());
+            return match part.filter(|(_, verdict)| verdict.judgement == Judgement::Violated) {
+                Some(violated) => (counts, Some(violated)),
+                None => (Counts::default(), ambiguous(message)),
+            };
         }
-        (None, None) => None,
-    };
 
-    let counts = Counts::of(&graph, near_faults);
-    // For linearizability, the search resolves ambiguous reads later. For weaker guarantees, a
-    // linearization is one way to prove them.
-    let is_searched = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
-    // `crate::registers::known_order` checks the `null` reads that reported versions identify.
-    let has_versions = key.reads.iter().any(|read| semantics.versions.get(key.operation(*read).index).is_some());
-    let is_identified = |read: u32| semantics.versions.get(key.operation(read).index) > Some(0);
-    let mut is_decided = best.is_some()
-        || is_searched
-        || (has_versions && graph.inferred.iter().all(|(read, ..)| is_identified(*read)))
-        || explains_reads_by_time_order(&graph, guarantee)
-        || (has_versions && explains_reads_by_reported_versions(&graph, guarantee))
-        || has_linearization(key)
-        || is_linearizable(&key_history(key), &options.budget)
-        || explains_reads_by_moving_deletes(&graph, guarantee);
-    if !is_decided {
-        let decision = null_reads::decide(&graph, guarantee);
-        is_decided = !matches!(decision, Decision::Undecided);
-        if let Decision::Violated(explanation) = decision {
+        let graph = VersionGraph::new(key, self.guarantee, self.semantics);
+        let counts = Counts::of(&graph, |op| self.near_faults.overlaps(self.registers, op));
+        if let Some(violated) = self.find_violation(&graph) {
+            return (counts, Some(violated));
+        }
+        if self.explains_null_reads(&graph) {
+            return (counts, None);
+        }
+        let part = match null_reads::decide(&graph, self.guarantee, self.registers) {
             // Any plain cycle on another key is easier to follow.
-            violations = 1;
-            best = Some((usize::MAX, CONTRADICTION, explanation));
-            kinds.push((CONTRADICTION, 1));
-        }
+            Decision::Violated(explanation) => Some((usize::MAX, self.violated(explanation, &[(CONTRADICTION, 1)]))),
+            Decision::Undecided => ambiguous(format!(
+                "Key {}: {} of null could have observed any of several deletes. No violation was found, but neither \
+                 was a version order that matches each such read to a delete.",
+                key.key,
+                counted(counts.ambiguous_null_reads, "read"),
+            )),
+            _ => None,
+        };
+        (counts, part)
     }
-    let unproven = (!is_decided).then(|| {
-        format!(
-            "Key {}: {} of null could have observed any of several deletes. No violation was found, but neither \
-             was a version order that matches each such read to a delete.",
-            key.key,
-            counted(counts.ambiguous_null_reads, "read"),
-        )
-    });
-    Ok(KeyResult { counts, violations, kinds, best, unproven })
-}
 
-/// Returns the operations on a key without those on repeated values. A violation in this subset is
-/// also a violation in the full history.
-fn without_repeated_values(key: &KeyHistory<'_>) -> History {
-    let value = |write: &u32| key.operation(*write).value;
-    let pairs = key.writes.windows(2).filter(|pair| value(&pair[0]) == value(&pair[1]));
-    // The writes are sorted by value.
-    let repeated: Vec<Option<u64>> = pairs.map(|pair| value(&pair[0])).collect();
-    let all = [&key.writes, &key.failed_writes, &key.deletes, &key.reads].into_iter().flatten().copied();
-    let is_unique = |position: &u32| {
-        let value = value(position);
-        value.is_none() || repeated.binary_search(&value).is_err()
-    };
-    let mut positions: Vec<u32> = all.filter(is_unique).collect();
-    positions.sort_unstable();
-    let operations = positions.into_iter().map(|position| key.operation(position).clone()).collect();
-    History { operations, has_collections: false, notes: Vec::new() }
-}
+    /// Returns the length of the shortest counterexample in the graph, and the verdict.
+    fn find_violation(&self, graph: &VersionGraph<'_>) -> Option<(usize, Verdict)> {
+        let mut hints: Vec<u32> = graph.stale.iter().map(|(_, node)| *node).take(HINTS_MAX).collect();
+        hints.dedup();
+        let cycle = find_cycle(graph.nodes.len(), &graph.families, &hints);
+        assert!(cycle.is_some() || graph.stale.is_empty(), "a stale read of {} contradicts nothing", graph.history.key);
 
-/// Returns the operations on a key that may have taken effect, in history order.
-fn key_history(key: &KeyHistory<'_>) -> History {
-    let mut positions: Vec<u32> = [&key.writes, &key.deletes, &key.reads].into_iter().flatten().copied().collect();
-    positions.sort_unstable();
-    let operations = positions.into_iter().map(|position| key.operation(position).clone()).collect();
-    History { operations, has_collections: false, notes: Vec::new() }
+        // Count the reads that are wrong by themselves. A cycle counts as one more violation only if no
+        // stale read accounts for it.
+        let mut kinds: Vec<(&'static str, u64)> = graph.findings.iter().map(|finding| (finding.kind(), 1)).collect();
+        if cycle.is_some() {
+            kinds.push(if graph.stale.is_empty() {
+                (CONTRADICTION, 1)
+            } else {
+                (STALE_READ, graph.stale.len() as u64)
+            });
+        }
+        let (length, explanation) = match (graph.findings.first(), cycle) {
+            (Some(finding), _) => (1, explain_finding(graph, self.registers, *finding)),
+            (None, Some(cycle)) => (cycle.len(), explain_cycle(graph, self.registers, &cycle)),
+            (None, None) => return None,
+        };
+        Some((length, self.violated(explanation, &kinds)))
+    }
+
+    fn violated(&self, explanation: Explanation, kinds: &[(&str, u64)]) -> Verdict {
+        let mut verdict = Verdict { explanation: explanation.sentences, ..Verdict::new(self.checker) };
+        verdict.judgement = Judgement::Violated;
+        for (kind, count) in kinds {
+            verdict.found(kind, *count);
+            verdict.violations += count;
+        }
+        for operation in explanation.operations {
+            verdict.involve(operation);
+        }
+        verdict
+    }
+
+    /// Whether each ambiguous `null` read can be matched to a delete, or is left to another check.
+    fn explains_null_reads(&self, graph: &VersionGraph<'_>) -> bool {
+        let KeyCheck { guarantee, semantics, .. } = *self;
+        let key = graph.history;
+        // For linearizability, the search resolves ambiguous reads later. For weaker guarantees, a
+        // linearization is one way to prove them.
+        let is_searched = guarantee.session == SessionGuarantee::Everything && guarantee.real_time;
+        // `crate::registers::known_order` checks the `null` reads that reported versions identify.
+        let has_versions = key.reads.iter().any(|read| semantics.versions.get(key.operation(*read).index).is_some());
+        let is_identified = |read: u32| semantics.versions.get(key.operation(read).index) > Some(0);
+        is_searched
+            || (has_versions && graph.inferred.iter().all(|(read, ..)| is_identified(*read)))
+            || explains_reads_by_time_order(graph, guarantee)
+            || (has_versions && explains_reads_by_reported_versions(graph, guarantee))
+            || has_linearization(key)
+            || is_linearizable(self.registers, key, &self.options.budget)
+            || explains_reads_by_moving_deletes(graph, guarantee)
+    }
 }
 
 /// The numbers of keys and operations that were checked, which become the verdict's evidence.
@@ -307,9 +290,9 @@ struct Counts {
 }
 
 impl Counts {
-    fn of(graph: &VersionGraph<'_>, near_faults: &NearFaults) -> Counts {
+    fn of(graph: &VersionGraph<'_>, is_near_fault: impl Fn(&RegisterOp) -> bool) -> Counts {
         let history = graph.history;
-        let is_near = |position: &u32| near_faults.overlaps(history.operation(*position));
+        let is_near = |position: &u32| is_near_fault(history.operation(*position));
         let ambiguous_null_reads = |node: &&Node| matches!(node.version, Version::SomeDelete(_));
         Counts {
             keys: 1,
@@ -374,9 +357,12 @@ impl NearFaults {
     }
 
     /// Returns true if the operation was in flight during one of the periods.
-    fn overlaps(&self, operation: &Operation) -> bool {
-        let next = self.spans.partition_point(|span| span.1 < operation.invoked);
-        let end = operation.completed.unwrap_or(u64::MAX);
+    fn overlaps(&self, registers: &Registers, op: &RegisterOp) -> bool {
+        if self.spans.is_empty() {
+            return false;
+        }
+        let next = self.spans.partition_point(|span| Some(span.1) < registers.labels.time(op.invocation));
+        let end = op.ended().and(registers.labels.time(op.completion)).unwrap_or(u64::MAX);
         self.spans.get(next).is_some_and(|span| span.0 <= end)
     }
 }

@@ -17,7 +17,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::graph::{Node, Version, VersionGraph, Visit};
 use crate::checker::guarantee::Guarantee;
-use crate::history::event::{Function, OpIndex, Operation};
+use crate::history::event::{Function, OpIndex};
+use crate::history::registers::RegisterOp;
 use crate::util::partial_order::some_order;
 
 /// The maximum number of delete moves per key.
@@ -118,14 +119,14 @@ fn visible_or_begun(node: &Node) -> u64 {
 }
 
 /// Returns true if timing and session order allow a `null` read to have observed this delete.
-pub(super) fn may_observe(read: &Operation, delete: &Operation) -> bool {
+pub(super) fn may_observe(read: &RegisterOp, delete: &RegisterOp) -> bool {
     let is_own_later = delete.process == read.process && delete.index > read.index;
-    delete.invoked <= read.completed.expect("successful reads are complete") && !is_own_later
+    delete.invoked <= read.ended().expect("successful reads are complete") && !is_own_later
 }
 
 /// A `null` read for which no delete exists, or none that is early enough for later reads.
 struct MissingDelete<'g> {
-    read: &'g Operation,
+    read: &'g RegisterOp,
     /// The position after which the read needs a delete.
     floor: u64,
     /// The positions of the deletes that other `null` reads observed.
@@ -136,7 +137,7 @@ struct MissingDelete<'g> {
 struct Delete<'g> {
     position: u64,
     node: u32,
-    operation: &'g Operation,
+    operation: &'g RegisterOp,
 }
 
 /// A version graph with a total order of its versions.
@@ -205,7 +206,7 @@ impl<'g> OrderedGraph<'g> {
         let mut completed_floor = 0;
         let mut session_floors = BTreeMap::new();
         // For each delete position, the first read that advanced to it and that read's floor.
-        let mut first_observers = BTreeMap::<u64, (&Operation, u64)>::new();
+        let mut first_observers = BTreeMap::<u64, (&RegisterOp, u64)>::new();
         let missing = |(read, floor), first_observers: &BTreeMap<u64, _>| MissingDelete {
             read,
             floor,
@@ -239,7 +240,7 @@ impl<'g> OrderedGraph<'g> {
             if self.graph.binds(visit.operation) {
                 *session_floor = (*session_floor).max(position);
                 if self.guarantee.real_time
-                    && let Some(end) = op.completed
+                    && let Some(end) = op.ended()
                 {
                     let newest = ends.entry(end).or_insert(0);
                     *newest = position.max(*newest);
@@ -251,11 +252,11 @@ impl<'g> OrderedGraph<'g> {
 
     /// Returns the position of the oldest version at or after `floor` that a `null` read can have
     /// observed.
-    fn oldest_observable(&self, read: &Operation, floor: u64) -> Option<u64> {
+    fn oldest_observable(&self, read: &RegisterOp, floor: u64) -> Option<u64> {
         if floor == 0 {
             return Some(0);
         }
-        let done = read.completed.expect("successful reads are complete");
+        let done = read.ended().expect("successful reads are complete");
         // An observed version is older than every change that started after the observation.
         let later = self.begun.partition_point(|(begun, _)| *begun <= self.graph.semantics.latest(done));
         let limit = self.begun.get(later).map_or(u64::MAX, |(_, position)| *position);

@@ -83,7 +83,7 @@ pub(crate) struct Node {
 /// delete.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Visit {
-    pub(crate) session: ProcessId,
+    pub(crate) session: (ProcessId, u32),
     pub(crate) operation: u32,
     pub(crate) node: u32,
 }
@@ -229,9 +229,7 @@ impl<'k> VersionGraph<'k> {
             let counts = |change: &&u32| all_changes || history.operation(**change).acknowledged().is_some();
             operations.extend(changes.filter(counts));
         }
-        operations.sort_by_cached_key(|position| {
-            (self.semantics.session(history.operation(*position)).0, u64::from(*position))
-        });
+        operations.sort_by_cached_key(|position| (self.semantics.session_of(history.operation(*position)), *position));
 
         let mut node_of_delete: Vec<(u32, u32)> = Vec::with_capacity(history.deletes.len());
         node_of_delete
@@ -243,18 +241,18 @@ impl<'k> VersionGraph<'k> {
         let mut session_floor: Floor = None;
         for position in operations {
             let operation = history.operation(position);
-            let session = self.semantics.session(operation);
+            let session = self.semantics.session_of(operation);
             if previous_session.replace(session) != Some(session) {
                 session_floor = None;
             }
 
             let is_read = operation.f == Function::Read;
-            let node = match (operation.f, operation.value) {
+            let node = match (operation.f, operation.value()) {
                 (Function::Delete, _) => {
                     let at = node_of_delete.binary_search_by_key(&position, |(delete, _)| *delete);
                     Some(node_of_delete[at.expect("every delete has a node")].1)
                 }
-                (Function::Write, Some(value)) if operation.completed.is_none() => {
+                (Function::Write, Some(value)) if operation.ended().is_none() => {
                     match history.origin(value, u64::MAX) {
                         Origin::Written(at) => Some(1 + at),
                         _ => None,
@@ -275,7 +273,7 @@ impl<'k> VersionGraph<'k> {
 
             let Some(node) = node else { continue };
             self.visits.push(Visit { session, operation: position, node });
-            if self.binds(position) && (operation.value.is_some() || !is_read) {
+            if self.binds(position) && (operation.value().is_some() || !is_read) {
                 session_floor = session_floor.max(Some((self.nodes[node as usize].earliest, position)));
             }
         }
@@ -284,12 +282,12 @@ impl<'k> VersionGraph<'k> {
     /// Returns whether later operations of the session must reflect the operation at this position.
     pub(crate) fn binds(&self, position: u32) -> bool {
         let operation = self.history.operation(position);
-        self.guarantee.binds(operation.f == Function::Read) && operation.completed.is_some()
+        self.guarantee.binds(operation.f == Function::Read) && operation.ended().is_some()
     }
 
     /// Records that a node had taken effect when a `null` read completed, and returns the node.
     fn note_observed(&mut self, node: u32, read: u32) -> u32 {
-        let done = self.history.operation(read).completed.expect("successful reads are complete");
+        let done = self.history.operation(read).ended().expect("successful reads are complete");
         let observed = &mut self.nodes[node as usize];
         if done < observed.visible_at {
             observed.visible_at = done;
@@ -311,7 +309,7 @@ impl<'k> VersionGraph<'k> {
 
     /// Returns the node that a `null` read observed, or records a finding if there is none.
     fn node_for_null_read(&mut self, read: u32, floor: Floor, deletes: &Deletes) -> Option<u32> {
-        let done = self.history.operation(read).completed.expect("successful reads are complete");
+        let done = self.history.operation(read).ended().expect("successful reads are complete");
         if deletes.first_begun > done {
             return Some(INITIAL);
         }
@@ -418,7 +416,7 @@ impl<'k> VersionGraph<'k> {
         let members = self.visits.iter().map(|visit| {
             let operation = self.history.operation(visit.operation);
             let is_read = operation.f == Function::Read;
-            let end = if required.binds(is_read) { operation.completed } else { None };
+            let end = if required.binds(is_read) { operation.ended() } else { None };
             let exit = if required.is_bound(is_read) { operation.invoked } else { NEVER_EXITS };
             Member { node: visit.node, enter: end.unwrap_or(NEVER_ENTERS), exit }
         });
@@ -474,7 +472,7 @@ impl<'k> VersionGraph<'k> {
 
         // Per session, track the first visit of each node, the start of the current run of equal
         // nodes, and the newest version.
-        let mut first_visit: Vec<(ProcessId, usize)> = vec![(ProcessId(0), usize::MAX); self.nodes.len()];
+        let mut first_visit: Vec<((ProcessId, u32), usize)> = vec![((ProcessId(0), 0), usize::MAX); self.nodes.len()];
         let mut run_start = 0;
         let mut session_newest = 0;
         let mut session_begun = 0;
@@ -486,12 +484,12 @@ impl<'k> VersionGraph<'k> {
             .iter()
             .chain(&history.reads)
             .map(|at| history.operation(*at))
-            .filter(|it| it.value.is_some());
-        let first_value = with_values.filter_map(|operation| operation.completed).min().unwrap_or(u64::MAX);
+            .filter(|it| it.value().is_some());
+        let first_value = with_values.filter_map(|operation| operation.ended()).min().unwrap_or(u64::MAX);
         let mut session_seen = false;
         for at in 0..self.visits.len() {
             let visit = self.visits[at];
-            if history.operation(visit.operation).completed.is_none() {
+            if history.operation(visit.operation).ended().is_none() {
                 continue;
             }
             let before = previous.replace(visit);
@@ -543,8 +541,8 @@ impl<'k> VersionGraph<'k> {
                 }
             }
 
-            has_used_value |= operation.value.is_some();
-            if required.binds(is_read) && (operation.value.is_some() || !is_read) {
+            has_used_value |= operation.value().is_some();
+            if required.binds(is_read) && (operation.value().is_some() || !is_read) {
                 session_newest = session_newest.max(node.earliest);
                 session_begun = session_begun.max(node.begun);
                 session_seen = true;

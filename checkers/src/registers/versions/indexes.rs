@@ -80,8 +80,8 @@ impl CompletedOperations {
         if required.binds(true) {
             for read in &history.reads {
                 let operation = history.operation(*read);
-                let end = operation.completed.expect("successful reads are complete");
-                if let Some(value) = operation.value
+                let end = operation.ended().expect("successful reads are complete");
+                if let Some(value) = operation.value()
                     && let Origin::Written(at) = history.origin_for(operation, value)
                 {
                     finished.push((end, earliest(history, history.writes[at as usize], semantics), *read));
@@ -95,7 +95,8 @@ impl CompletedOperations {
             }));
         }
         finished.sort_unstable();
-        let first_value = finished.iter().find(|(.., at)| history.operation(*at).value.is_some()).map(|(end, ..)| *end);
+        let first_value =
+            finished.iter().find(|(.., at)| history.operation(*at).value().is_some()).map(|(end, ..)| *end);
         let mut newest = (0, 0);
         let newest = finished.iter().map(|(_, begun, operation)| {
             newest = newest.max((*begun, *operation));

@@ -54,11 +54,11 @@ fn steps(key: &KeyHistory<'_>) -> Option<Vec<Step>> {
     for position in &key.reads {
         let operation = key.operation(*position);
         let read = step(Kind::NullRead, position)?;
-        let Some(value) = operation.value else {
+        let Some(value) = operation.value() else {
             steps.push(read);
             continue;
         };
-        let Origin::Written(write) = key.origin(value, operation.completed? - 1) else { return None };
+        let Origin::Written(write) = key.origin(value, operation.ended()? - 1) else { return None };
         let write = &mut steps[write as usize];
         write.begin = write.begin.max(read.begin);
         write.deadline = write.deadline.min(read.deadline);
@@ -124,14 +124,15 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::history::History;
     use crate::history::by_key::by_key;
-    use crate::history::event::{Function, History, OpIndex, Operation, Outcome, ProcessId};
+    use crate::history::event::{Function, OpIndex, Operation, Outcome, ProcessId, RunHistory};
     use crate::search::check::is_linearizable;
     use crate::verdict::options::CheckOptions;
 
     /// Builds a history from each operation's kind and the time before and after its effect. The reads of
     /// kind 0 always return `null`, and those of kind 1 ignore deletes.
-    fn history(choices: &[(u8, u64, u64)]) -> History {
+    fn history(choices: &[(u8, u64, u64)]) -> History<'static> {
         let mut current = None;
         let mut written = None;
         let mut operations = Vec::new();
@@ -163,7 +164,7 @@ mod tests {
             });
         }
         operations.sort_by_key(|operation| operation.invoked);
-        History { operations, ..History::default() }
+        History::of_run(&RunHistory { operations, ..RunHistory::default() })
     }
 
     proptest! {
@@ -172,8 +173,9 @@ mod tests {
         #[test]
         fn the_sweep_agrees_with_the_search(choices in prop::collection::vec((0..12_u8, 0..2_u64, 0..4_u64), 1..30)) {
             let history = history(&choices);
-            let expected = is_linearizable(&history, &CheckOptions::default().budget);
-            prop_assert_eq!(has_linearization(&by_key(&history)[0]), expected);
+            let registers = history.registers().unwrap();
+            let key = &by_key(registers)[0];
+            prop_assert_eq!(has_linearization(key), is_linearizable(registers, key, &CheckOptions::default().budget));
         }
     }
 
@@ -181,6 +183,6 @@ mod tests {
     fn hundreds_of_concurrent_operations_need_no_search() {
         let choices = (0..20_000_u64)
             .map(|number| (2 + (number * number % 1_009 % 10) as u8, number * 7 % 97, number * 13 % 293));
-        assert!(has_linearization(&by_key(&history(&Vec::from_iter(choices)))[0]));
+        assert!(has_linearization(&by_key(history(&Vec::from_iter(choices)).registers().unwrap())[0]));
     }
 }

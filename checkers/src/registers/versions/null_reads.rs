@@ -9,6 +9,7 @@ use super::deletes::{may_observe, unexplained_read};
 use super::explanation::{Explanation, explain_cycle};
 use super::graph::{Version, VersionGraph};
 use crate::checker::guarantee::Guarantee;
+use crate::history::registers::Registers;
 use crate::util::partial_order::find_cycle;
 
 /// The maximum total size of the graphs that the search of one key builds.
@@ -24,21 +25,22 @@ pub(crate) enum Decision {
 }
 
 /// Decides the guarantee for an acyclic graph.
-pub(crate) fn decide(graph: &VersionGraph<'_>, guarantee: Guarantee) -> Decision {
-    Search { guarantee, assumed: BTreeMap::new(), work: 0 }.decide(graph)
+pub(crate) fn decide(graph: &VersionGraph<'_>, guarantee: Guarantee, registers: &Registers) -> Decision {
+    Search { guarantee, registers, assumed: BTreeMap::new(), work: 0 }.decide(graph)
 }
 
-struct Search {
+struct Search<'r> {
+    registers: &'r Registers,
     guarantee: Guarantee,
     /// The node that each `null` read is assumed to have observed, by the read's position.
     assumed: BTreeMap<u32, u32>,
     work: usize,
 }
 
-impl Search {
+impl Search<'_> {
     fn decide(&mut self, graph: &VersionGraph<'_>) -> Decision {
         if let Some(cycle) = find_cycle(graph.nodes.len(), &graph.families, &[]) {
-            return Decision::Violated(explain_cycle(graph, &cycle));
+            return Decision::Violated(explain_cycle(graph, self.registers, &cycle));
         }
         let Some(position) = unexplained_read(graph, self.guarantee) else { return Decision::Holds };
         let history = graph.history;
@@ -73,7 +75,9 @@ impl Search {
         let claim = format!(
             "Key {}: {} read null ({}), which neither the initial value nor any delete explains. For example, \
              suppose that it observed {source}.",
-            history.key, read.process, read.index
+            history.key,
+            self.registers.process(read),
+            read.index
         );
         explanation.sentences.insert(0, claim);
         let mut listed = BTreeSet::new();

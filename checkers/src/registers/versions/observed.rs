@@ -59,7 +59,10 @@ pub(crate) fn confirmed_pairs(
     let visible: BTreeMap<_, _> = key.writes.iter().zip(key.write_visibility_times()).collect();
     pairs.retain(|(older, newer), _| {
         let visible_at = visible.get(older).map(|(time, _)| *time).or(key.operation(*older).acknowledged());
-        visible_at.is_some_and(|time| semantics.precedes(time, key.operation(*newer)))
+        visible_at.is_some_and(|time| {
+            let newer = key.operation(*newer);
+            semantics.latest(time) < semantics.earliest(newer.invoked, newer.acknowledged())
+        })
     });
     pairs
 }
@@ -82,13 +85,13 @@ fn session_pairs(key: &KeyHistory<'_>, checked: SessionGuarantee, semantics: &Se
 
     let mut positions = [&key.reads[..], &key.writes, &key.deletes].concat();
     positions.sort_unstable();
-    let mut sessions = BTreeMap::<ProcessId, Recent>::new();
+    let mut sessions = BTreeMap::<(ProcessId, u32), Recent>::new();
     let mut pairs = Vec::new();
     for position in positions {
         let operation = key.operation(position);
-        let recent = sessions.entry(semantics.session(operation)).or_default();
+        let recent = sessions.entry(semantics.session_of(operation)).or_default();
         if operation.f == Function::Read {
-            let Some(change) = operation.value.and_then(|value| write_of(key, value)) else { continue };
+            let Some(change) = operation.value().and_then(|value| write_of(key, value)) else { continue };
             let access = Access { operation: position, change };
             let read = if read_after_read { recent.read } else { None };
             let write = if own_writes { recent.write } else { None };

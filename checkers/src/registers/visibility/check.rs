@@ -26,6 +26,7 @@ use super::explanation::{Explainer, Explanation, GraphBefore};
 use super::null_reads::{match_null_reads, refute_all_sources};
 use super::saturation::{OutOfSteps, ViewViolation, Views, check_views};
 use super::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
+use super::windows::windows;
 use crate::history::registers::Registers;
 use crate::registers::fast_path;
 use crate::registers::reads_from::{Graph, INITIAL, Impossible, Node, UNKNOWN};
@@ -89,7 +90,7 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
     }
 
     let mut check = VisibilityCheck { graph: &graph, options, found: Vec::new(), explanation: None };
-    let ended = check.run(model);
+    let ended = if check.finds_violation_in_window(model) { Ok(()) } else { check.run(model) };
     for impossible_read in &graph.impossible {
         verdict.found(kind_of(*impossible_read), 1);
     }
@@ -218,6 +219,25 @@ struct VisibilityCheck<'g, 'h> {
 }
 
 impl VisibilityCheck<'_, '_> {
+    /// Searches the windows of a long history, and stops at the first one that has a violation.
+    fn finds_violation_in_window(&mut self, model: Model) -> bool {
+        for window in windows(self.graph).take_while(|_| !self.options.budget.is_over()) {
+            let graph = Graph::new(&window);
+            let mut check =
+                VisibilityCheck { graph: &graph, options: self.options, found: Vec::new(), explanation: None };
+            if !fast_path::has_one_order(&graph)
+                && check.run(model).is_ok()
+                && let Some(mut explanation) = check.explanation
+            {
+                explanation.sentences.push("The check stopped here, so there may be further violations.".to_owned());
+                self.found = check.found;
+                self.explanation = Some(explanation);
+                return true;
+            }
+        }
+        false
+    }
+
     /// Searches for violations. Returns an error if a resource limit stops the search.
     fn run(&mut self, model: Model) -> Result<(), Inconclusive> {
         if let Some(impossible_read) = self.graph.impossible.first() {

@@ -8,7 +8,6 @@ use super::cycles::{Edge, EdgeGraph, EdgeKind, Overwrite};
 use crate::history::event::{Function, OpIndex};
 use crate::history::registers::RegisterOp;
 use crate::registers::reads_from::{Graph, Impossible};
-use crate::util::text;
 
 /// The sentences that explain a violation, and the operations that they mention.
 #[derive(Debug, Default)]
@@ -60,8 +59,8 @@ impl Explainer<'_, '_> {
     /// 3 read 7 from y (op 4).`
     fn describe_path(&mut self, from: u32, path: &[Edge]) -> String {
         let first = self.graph.op(from);
-        let mut text = format!("{} {}", first.process, self.describe(first));
-        let mut process = first.process;
+        let mut text = format!("{} {}", self.graph.registers.process(first), self.describe(first));
+        let mut process = self.graph.registers.process(first);
         for (at, step) in path.iter().enumerate() {
             // Mention only the endpoints of a run of session edges.
             let continues =
@@ -70,17 +69,22 @@ impl Explainer<'_, '_> {
                 continue;
             }
             let op = self.graph.op(step.to);
-            let is_renumbered = std::mem::replace(&mut process, op.process) != op.process;
+            let is_renumbered =
+                std::mem::replace(&mut process, self.graph.registers.process(op)) != self.graph.registers.process(op);
             text += &match step.kind {
                 EdgeKind::Session if is_renumbered => format!(", then, as {process}, {}", self.describe(op)),
                 EdgeKind::Session => format!(", then {}", self.describe(op)),
-                EdgeKind::ReadFrom => format!("; {} {}", op.process, self.describe(op)),
+                EdgeKind::ReadFrom => format!("; {} {}", self.graph.registers.process(op), self.describe(op)),
                 EdgeKind::Overwrite(_) => {
-                    format!("; that write must precede the following write: {} {}", op.process, self.describe(op))
+                    format!(
+                        "; that write must precede the following write: {} {}",
+                        self.graph.registers.process(op),
+                        self.describe(op)
+                    )
                 }
             };
         }
-        text::capitalized(&text) + "."
+        self.graph.registers.labels.sentence(&text) + "."
     }
 
     /// Explains a read whose value no write can have supplied.
@@ -91,21 +95,33 @@ impl Explainer<'_, '_> {
         let read = registers.ops[read as usize];
         let did = self.describe(&read);
         let value = registers.text_of(read.value());
-        self.explanation.sentences.push(format!("Key {}: {} {did}.", registers.key_of(&read), read.process));
+        self.explanation.sentences.push(format!(
+            "Key {}: {} {did}.",
+            registers.key_of(&read),
+            self.graph.registers.process(&read)
+        ));
         let reason = match impossible_read {
             Impossible::ThinAir { .. } => format!("No client wrote {value}."),
             Impossible::FailedWrite { write, .. } => {
                 let write = registers.ops[write as usize];
                 self.explanation.operations.push(write.index);
-                format!("The only write of {value}, by {} ({}), definitely failed.", write.process, write.index)
+                format!(
+                    "The only write of {value}, by {} ({}), definitely failed.",
+                    self.graph.registers.process(&write),
+                    write.index
+                )
             }
             Impossible::LaterWrite { write, .. } => {
                 let write = registers.ops[write as usize];
                 self.explanation.operations.push(write.index);
-                format!("{value} was not written until later, by {} ({}).", write.process, write.index)
+                format!(
+                    "{value} was not written until later, by {} ({}).",
+                    self.graph.registers.process(&write),
+                    write.index
+                )
             }
         };
-        self.explanation.sentences.push(text::capitalized(&reason));
+        self.explanation.sentences.push(self.graph.registers.labels.sentence(&reason));
         self.explanation
     }
 

@@ -21,3 +21,4 @@ mod explanation;
 mod null_reads;
 mod saturation;
 pub(crate) mod vector_clocks;
+mod windows;

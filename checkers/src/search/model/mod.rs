@@ -49,18 +49,19 @@ use std::hash::Hash;
 use super::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use super::counterexample::Core;
 use super::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
-use super::objects::{Object, OperationLabel};
+use super::objects::{Cited, Object};
 use crate::checker::case::Case;
-use crate::checker::clock_error;
+use crate::checker::{clock_error, per_key};
+use crate::history::History;
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::Process;
 use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::pairing::RecordedOperation;
-use crate::util::text;
 use crate::verdict::Verdict;
 use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{Inconclusive, Reason};
+use crate::verdict::reason::{Inconclusive, Reason, no_real_time};
 use crate::verdict::witness::Orders;
 
 pub use nondeterministic::{AnyOf, NondeterministicModel};
@@ -138,6 +139,16 @@ impl Call {
             result: operation.result().cloned(),
         }
     }
+
+    pub(crate) fn of_paired(operation: &PairedOperation<'_>) -> Call {
+        Call {
+            process: operation.process().clone(),
+            f: Text::clone(operation.f_text()),
+            key: operation.key().cloned(),
+            argument: operation.argument().clone(),
+            result: operation.result().cloned(),
+        }
+    }
 }
 
 /// Formats a call such as `called cas [1 2], which returned true`.
@@ -181,51 +192,57 @@ impl<M: Model> SequentialModel for ModelAdapter<'_, M> {
     }
 }
 
-/// Checks whether the recording of `case` is linearizable under `model`. `name` is the model's name
+/// Checks whether the history of `case` is linearizable under `model`. `name` is the model's name
 /// in the verdict.
 ///
-/// The verdict is `unknown` if the case has no recording, if the budget runs out, or if the allowed
+/// The verdict is `unknown` if the budget runs out, or if the allowed
 /// clock error could explain the violation.
 pub fn judge_model<M: Model>(name: &str, model: &M, case: &Case, options: &CheckOptions) -> Verdict {
-    clock_error::check_with_clock_error(name, case, options, |case| check_as_recorded(name, model, case, options))
+    judge_history(name, model, &case.to_history(), options)
+}
+
+/// Like [`judge_model`], for a history that is already built.
+pub(crate) fn judge_history<M: Model>(name: &str, model: &M, history: &History<'_>, options: &CheckOptions) -> Verdict {
+    clock_error::check_with_clock_error(name, history, options, |history| {
+        check_as_recorded(name, model, history, options)
+    })
 }
 
 /// Checks the model against the recorded intervals, without allowing for clock error.
-pub(crate) fn check_as_recorded<M: Model>(name: &str, model: &M, case: &Case, options: &CheckOptions) -> Verdict {
+pub(crate) fn check_as_recorded<M: Model>(
+    name: &str,
+    model: &M,
+    history: &History<'_>,
+    options: &CheckOptions,
+) -> Verdict {
     let verdict = Verdict::new(name);
-    let Some(recording) = &case.recording else {
-        return verdict.unknown(
-            Reason::NotApplicable,
-            "This model needs a history of general operations and values, and the input has none.",
-        );
-    };
-    if recording.no_real_time {
-        return verdict.unknown(Reason::NoRealTime, "The history has no real-time order, which this model requires.");
+    if !history.has_real_time() {
+        return verdict.inconclusive(no_real_time());
+    }
+    if let Err(why) = per_key::require_operations(history) {
+        return verdict.inconclusive(why);
     }
 
-    let operations = match recording.operations() {
-        Ok(operations) => operations,
-        Err(error) => {
-            let problem = text::capitalized(&error.to_string());
-            return verdict.unknown(Reason::Malformed, format!("{problem}, so the history cannot be checked."));
-        }
-    };
-
     let mut objects: BTreeMap<Option<Datum>, Object<Vec<Called<Call>>>> = BTreeMap::new();
-    for operation in operations.all.iter().filter(|operation| operation.outcome != Outcome::Fail) {
-        let call = Call::of(operation);
-        let key = model.key(&call);
-        let name = key.as_ref().map(ToString::to_string);
-        let object = objects.entry(key).or_insert_with(|| Object { key: name, calls: Vec::new(), labels: Vec::new() });
-        let process = operation.process().to_string();
-        object.labels.push(OperationLabel { index: operation.index(), process, action: model.describe(&call) });
+    for operation in history.operations().filter(|operation| operation.outcome != Outcome::Fail) {
+        let call = Call::of_paired(&operation);
+        let object = objects.entry(model.key(&call)).or_insert_with_key(|key| Object {
+            key: key.as_ref().map(ToString::to_string),
+            calls: Vec::new(),
+            operations: Vec::new(),
+        });
+        object.operations.push(Cited::of(&operation));
         let began = u64::from(operation.began);
         let ended = operation.ended.map(u64::from);
         object.calls.push(Called { call, began, ended, optional: false });
     }
 
     let objects: Vec<_> = objects.into_values().collect();
-    check_objects(&objects, verdict, options, "not-linearizable", PriorCounts::default(), |object| {
+    let describe = |number| {
+        let call = Call::of_paired(&history.operation(number));
+        format!("{} {}", call.process, model.describe(&call))
+    };
+    check_objects(&objects, &describe, verdict, options, "not-linearizable", PriorCounts::default(), |object| {
         (check_calls(model, object, &options.budget, options.orders.as_ref()), count_observations(&object.calls), None)
     })
 }

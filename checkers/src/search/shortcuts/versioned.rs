@@ -17,7 +17,7 @@
 //! Otherwise another placement may work, and the search decides.
 //!
 //! Versions are ignored if a delete has no version, because some systems then restart at 1. A
-//! constant is no version either. Versions that are mostly equal, or wrong more often than right, may
+//! constant is no version either, unless the versions of other keys change. Versions that are mostly equal, or wrong more often than right, may
 //! be unrelated to the values, so they allow neither a violation nor a pass.
 
 use std::collections::BTreeMap;
@@ -38,6 +38,8 @@ pub(crate) struct Register<'c> {
     /// The version of each call, or empty if the history has no versions.
     pub(crate) versions: &'c [Option<u64>],
     pub(crate) initial: u32,
+    /// Whether any key of the history has several versions.
+    pub(crate) has_varying_versions: bool,
 }
 
 /// A call with a version.
@@ -130,7 +132,8 @@ fn check_version_values(register: Register<'_>, sorted: &[Versioned]) -> Result<
     // These numbers probably count something other than writes of this key.
     if (writes > 2 && written * 2 <= writes) || (wrong > right && wrong > 1) {
         let is_constant = sorted.first().map(|at| at.version) == sorted.last().map(|at| at.version);
-        return Err(if is_constant { Decided::Open } else { Decided::Contradictory });
+        let is_stuck = register.has_varying_versions && twice.is_some();
+        return Err(if is_constant && !is_stuck { Decided::Open } else { Decided::Contradictory });
     }
 
     if let Some(calls) = twice {
@@ -235,7 +238,7 @@ impl<'c> VersionOrder<'c> {
     /// Inserts the unversioned calls and returns the complete order. The error is a violation if no
     /// placement can work, and `Open` if the greedy placement fails.
     fn fill(&self) -> Result<Vec<usize>, Decided> {
-        let Register { calls, versions, initial } = self.register;
+        let Register { calls, versions, initial, .. } = self.register;
         let ended = |call: usize| calls[call].ended.unwrap_or(u64::MAX);
 
         // The unversioned changes, grouped by stored value and sorted by invocation time.

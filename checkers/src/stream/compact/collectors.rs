@@ -11,25 +11,17 @@ use crate::datatypes::logs::log;
 use crate::datatypes::logs::messages::{self, Messages};
 use crate::datatypes::sets::history::SetHistoryBuilder;
 use crate::datatypes::sets::{set, set_full};
-use crate::history::event::{Function, Outcome};
-use crate::history::nil_reads;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::Recording;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::format::Format;
-use crate::history::recording::interpretation::NilReads;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::registers::from_recording::{RegistersBuilder, begins_as_zero, has_plain_value};
-use crate::history::registers::{Clock, Registers};
+use crate::history::transactions::converter::Converter;
 use crate::history::transactions::micro_operations::{self, list_items, parse_micro_operation};
-use crate::registers::atomicity::linearizable;
-use crate::selection::applicable::{applicable, models_of};
+use crate::selection::applicable::{applicable, isolation_levels};
 use crate::selection::check::{judge, note_alias};
-use crate::selection::lattice::{self, Lattice, strongest_by};
-use crate::selection::register_models::REGISTER_MODELS;
+use crate::selection::lattice::{Lattice, strongest_by};
 use crate::selection::registry::find;
-use crate::stream::imported::has_further_meaning;
-use crate::transactions::from_recording::{self, Converter};
-use crate::util::hash::PairInterner;
+use crate::transactions::vocabulary;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -62,13 +54,12 @@ pub(super) struct Checked {
     pub(super) verdicts: Vec<Verdict>,
     pub(super) lattice: Option<Lattice>,
     pub(super) case: Case,
-    pub(super) is_unkeyed_register: bool,
 }
 
 /// Builds and checks the compact form of one kind of history.
 pub(super) trait Collector {
     /// Adds the next operation in invocation order. Returns `false` to give up.
-    fn add(&mut self, operation: &RecordedOperation<'_>) -> bool;
+    fn add(&mut self, operation: &PairedOperation<'_>) -> bool;
 
     /// Reserves space for this many operations.
     fn reserve(&mut self, operations: usize);
@@ -83,7 +74,6 @@ pub(super) trait Collector {
 // The peak memory of a check as a multiple of its compact form. `cargo bench -p hearsay-checkers
 // --bench large -- --limits` compares the resulting limits with the measured peaks.
 const TRANSACTIONS_FACTOR: u64 = 4;
-const REGISTERS_FACTOR: u64 = 3;
 const SET_FACTOR: u64 = 2;
 const LOG_FACTOR: u64 = 2;
 
@@ -98,12 +88,9 @@ pub(super) fn select(sample: &Recording, operations: usize, request: Request<'_>
         return None;
     }
     let models = applicable(sample);
-    let levels = models_of(&Case { transactions: Some(Default::default()), ..Case::default() });
-    let register_models = REGISTER_MODELS.iter().filter(|model| model.unasked).map(|model| model.name);
+    let levels = isolation_levels();
     if models == levels && request.asks_only_for(&levels) {
         Some(Box::<TransactionCollector>::default())
-    } else if models.iter().copied().eq(register_models) && request.asks_only_for(&[linearizable::CHECKER.name]) {
-        Some(Box::new(RegisterCollector::new(sample, &options)?))
     } else if models == SET_MODELS && request.asks_only_for(&SET_MODELS) {
         let builder = SetHistoryBuilder::expecting(operations);
         Some(Box::new(SetCollector { builder, format: sample.format, has_result: false }))
@@ -116,8 +103,8 @@ pub(super) fn select(sample: &Recording, operations: usize, request: Request<'_>
 
 /// Returns the values of both records of an operation. Model selection also examines the values of
 /// completions that did not succeed.
-fn recorded_values<'r>(operation: &RecordedOperation<'r>) -> impl Iterator<Item = &'r Datum> {
-    std::iter::once(operation.invocation).chain(operation.completion).map(|record| &record.value)
+fn recorded_values<'r>(operation: &PairedOperation<'r>) -> impl Iterator<Item = &'r Datum> {
+    std::iter::once(operation.invocation()).chain(operation.completion()).map(|event| event.value())
 }
 
 /// Collects `txn` operations that consist of reads, writes and appends.
@@ -130,7 +117,7 @@ struct TransactionCollector {
 }
 
 impl Collector for TransactionCollector {
-    fn add(&mut self, operation: &RecordedOperation<'_>) -> bool {
+    fn add(&mut self, operation: &PairedOperation<'_>) -> bool {
         let rules_out_long_fork = |micro: &Datum| match parse_micro_operation(micro) {
             Some((micro_operations::Function::Append, ..)) => true,
             Some((micro_operations::Function::Write, _, value)) => *value != Datum::Int(1),
@@ -139,7 +126,7 @@ impl Collector for TransactionCollector {
         self.rules_out_long_fork =
             self.rules_out_long_fork || list_items(operation.argument()).iter().any(rules_out_long_fork);
         operation.f() == "txn"
-            && from_recording::OPERATIONS.fits_alone(operation)
+            && vocabulary::OPERATIONS.fits_alone(operation)
             && recorded_values(operation).all(|value| messages::micro_operations(value).is_none())
             && self.converter.add(operation).is_ok()
     }
@@ -162,100 +149,8 @@ impl Collector for TransactionCollector {
             Some(lattice) => lattice.verdicts(),
             None => request.check_each(&[], |level| judge(&case, &[level.name], &(request.options)()).ok()?.pop())?,
         };
-        Some(Checked { verdicts, lattice, case, is_unkeyed_register: false })
+        Some(Checked { verdicts, lattice, case })
     }
-}
-
-/// Collects `read` and `write` operations on scalar values. It only proves linearizability, because
-/// the explanation of a violation quotes the records.
-pub(super) struct RegisterCollector {
-    builder: RegistersBuilder,
-    has_nil_read: bool,
-    has_zero_read: bool,
-    /// Whether the operations have keys. It must be the same for all of them.
-    has_keys: bool,
-}
-
-impl RegisterCollector {
-    /// Returns `None` unless registers start empty and a read of nil means that a key was absent.
-    pub(super) fn new(sample: &Recording, options: &CheckOptions) -> Option<RegisterCollector> {
-        let nil_reads = options.nil_reads.unwrap_or_else(|| nil_reads::default_for_recording(sample));
-        let is_plain = sample.operations().ok()?.all.iter().all(has_plain_value);
-        (nil_reads == NilReads::Absent && !begins_as_zero(sample)).then(|| RegisterCollector {
-            builder: RegistersBuilder::new(is_plain),
-            has_nil_read: false,
-            has_zero_read: false,
-            has_keys: sample.client_records().any(|record| record.key.is_some()),
-        })
-    }
-}
-
-impl Collector for RegisterCollector {
-    fn add(&mut self, operation: &RecordedOperation<'_>) -> bool {
-        let f = match operation.f() {
-            "read" => Function::Read,
-            "write" if !operation.argument().is_nil() => Function::Write,
-            _ => return false,
-        };
-        if f == Function::Read
-            && let Some(result) = operation.result()
-        {
-            self.has_nil_read |= result.is_nil();
-            self.has_zero_read |= result.as_int() == Some(0);
-        }
-        let has_version = operation.invocation.version.or(operation.completion.and_then(|end| end.version)).is_some();
-        let is_accepted = !has_version
-            && !std::iter::once(operation.invocation).chain(operation.completion).any(has_further_meaning)
-            && operation.invocation.key.is_some() == self.has_keys
-            && operation.key().is_some() == self.has_keys
-            && !recorded_values(operation).any(is_composite)
-            && (!self.builder.is_plain || has_plain_value(operation))
-            && linearizable::OPERATIONS.fits_alone(operation);
-        if is_accepted {
-            self.builder.push(operation, f, false);
-        }
-        is_accepted
-    }
-
-    fn reserve(&mut self, operations: usize) {
-        self.builder.reserve(operations);
-    }
-
-    fn bytes(&self) -> u64 {
-        self.builder.bytes() as u64 * REGISTERS_FACTOR
-    }
-
-    fn check(self: Box<Self>, request: Request<'_>) -> Option<Checked> {
-        let begins_as_zero = self.has_zero_read && !self.has_nil_read;
-        let registers = self.builder.finish(Clock::Positions, Vec::new());
-        let mut options = (request.options)();
-        options.real_time_writes |= request.models.is_empty();
-        if begins_as_zero || !options.real_time_writes || repeats_failed_write(&registers) {
-            return None;
-        }
-        let verdict = linearizable::prove_by_zones(&registers, false, &options)?;
-        let case = Case { registers: Some(registers), ..Case::default() };
-        let lattice = request.models.is_empty().then(|| lattice::of_linearizable(verdict.clone()));
-        let verdicts = match &lattice {
-            Some(lattice) => lattice.verdicts(),
-            None => request.check_each(&[], |_| Some(verdict.clone()))?,
-        };
-        Some(Checked { verdicts, lattice, case, is_unkeyed_register: !self.has_keys })
-    }
-}
-
-/// Whether a failed write has the key and value of another write. The zone test accepts that, but
-/// a history with a repeated write has different default models.
-fn repeats_failed_write(registers: &Registers) -> bool {
-    let writes = || registers.ops.iter().filter(|op| op.f == Function::Write);
-    let mut failed = PairInterner::default();
-    for write in writes().filter(|op| op.outcome == Outcome::Fail) {
-        let (_, is_new) = failed.number(u64::from(write.key), write.value);
-        if !is_new {
-            return true;
-        }
-    }
-    writes().any(|op| op.outcome != Outcome::Fail && failed.find(u64::from(op.key), op.value).is_some())
 }
 
 /// Collects `add` and `read` operations on one set of scalar values.
@@ -268,7 +163,7 @@ struct SetCollector {
 }
 
 impl Collector for SetCollector {
-    fn add(&mut self, operation: &RecordedOperation<'_>) -> bool {
+    fn add(&mut self, operation: &PairedOperation<'_>) -> bool {
         let has_scalars_only = || !recorded_values(operation).any(is_composite);
         let has_expected_values = match (operation.f(), operation.result()) {
             ("read" | "final-read", Some(result)) => {
@@ -311,7 +206,7 @@ impl Collector for SetCollector {
 
 /// Collects the operations of Jepsen's Kafka tests.
 impl Collector for Messages {
-    fn add(&mut self, operation: &RecordedOperation<'_>) -> bool {
+    fn add(&mut self, operation: &PairedOperation<'_>) -> bool {
         let is_accepted = match operation.f() {
             "send" | "poll" | "txn" => messages::micro_operations(operation.argument()).is_some(),
             f => matches!(f, "assign" | "subscribe" | "crash" | "debug-topic-partitions"),

@@ -1,8 +1,8 @@
 //! Checks a large imported history without holding its records in memory.
 //!
-//! A [`Record`] is general and therefore large. The models of transactions, registers, sets and
-//! logs check compact forms of their own. This module builds such a form directly while the file is
-//! read, which saves most of the memory and much of the time.
+//! A [`Record`] is general and therefore large. The values of transactions, sets and logs are long
+//! lists, which their models keep in indexes of their own. This module builds such an index while
+//! the file is read, which saves most of the memory and much of the time.
 //!
 //! The result is either identical to that of [`Settings::read`] followed by [`judge`] or
 //! [`strongest_by`], or there is no result and the caller must use those functions. Three steps
@@ -27,7 +27,7 @@ use crate::checker::case::Case;
 use crate::formats::import::format_of;
 use crate::formats::import::importer::Description;
 use crate::formats::import::options::Settings;
-use crate::formats::import::ordered::{FileSummary, read_records, read_sample};
+use crate::formats::import::ordered::{FileSummary, Sample, read_records, read_sample};
 use crate::history::recording::format::Format;
 use crate::selection::lattice::Lattice;
 use crate::selection::linearization::{Linearization, linearizations};
@@ -62,25 +62,16 @@ pub struct CompactCheck {
     pub lattice: Option<Lattice>,
     /// The transactions or registers. Empty for sets and logs, which have no linearizations.
     case: Case,
-    /// Whether the history has a single register without a key.
-    is_unkeyed_register: bool,
 }
 
 impl CompactCheck {
     /// Returns the result of [`linearizations`] for this history.
     pub fn linearizations(&self, model: &str, options: &CheckOptions) -> Vec<Linearization> {
-        let mut orders = linearizations(&self.case, model, options);
-        if self.is_unkeyed_register {
-            // The compact form gives the register a placeholder name.
-            for order in &mut orders {
-                order.key = None;
-            }
-        }
-        orders
+        linearizations(&self.case, model, options)
     }
 }
 
-/// Checks a Jepsen-style history of transactions, registers, a set or a log in little memory. An
+/// Checks a Jepsen-style history of transactions, a set or a log in little memory. An
 /// application's log is supported if it has one row for each read or write of a register.
 ///
 /// `open` is called several times and returns the file from its start. `bytes` is the size of the
@@ -88,7 +79,7 @@ impl CompactCheck {
 /// model, so that each can have its own deadline.
 ///
 /// Returns `None` if the history has to be read with [`Settings::read`], which also reports any
-/// error in the file. A history of registers has a result only if it is linearizable.
+/// error in the file. An application's log has a result only if it is linearizable.
 ///
 /// ```
 /// use hearsay_checkers::stream::check_compact;
@@ -109,15 +100,11 @@ pub fn check_compact<'r>(
     models: &[String],
     options: &dyn Fn() -> CheckOptions,
 ) -> Option<CompactCheck> {
-    if !matches!(format_of(&mut open().ok()?, settings).ok()?, Format::Edn | Format::Json | Format::Log | Format::Csv) {
-        return None;
-    }
-    let sample = read_sample(&mut open().ok()?, settings, SAMPLE_RECORDS).ok()?;
+    let sample = sample(open, settings)?;
     let request = Request { models, options };
     let bytes_max = settings.memory_bytes_max;
     let operations = bytes / OPERATION_FILE_BYTES;
-    // Unused capacity takes only address space, whereas a vector that grows leaves copies behind.
-    let reserved = operations.min(bytes_max / LIMIT_BYTES_PER_RESERVATION).min(RESERVATIONS_MAX) as usize;
+    let reserved = expected_operations(bytes, settings);
     if sample.is_textual {
         let mut reader = open().ok()?;
         if !sample.has_plain_rows {
@@ -137,6 +124,23 @@ pub fn check_compact<'r>(
     let FileSummary { format, records, description, mut notes, .. } = summary.ok().filter(|it| it.is_plain)?;
     notes.extend(window.finish(&mut *collector, bytes_max)?);
 
-    let Checked { verdicts, lattice, case, is_unkeyed_register } = collector.check(request)?;
-    Some(CompactCheck { format, records, description, notes, verdicts, lattice, case, is_unkeyed_register })
+    let Checked { verdicts, lattice, case } = collector.check(request)?;
+    Some(CompactCheck { format, records, description, notes, verdicts, lattice, case })
+}
+
+/// Reads the first records of a file that has records.
+pub(super) fn sample<'r>(
+    open: &mut dyn FnMut() -> io::Result<Box<dyn Read + 'r>>,
+    settings: &Settings,
+) -> Option<Sample> {
+    let format = format_of(&mut open().ok()?, settings).ok()?;
+    let has_records = matches!(format, Format::Edn | Format::Json | Format::Log | Format::Csv);
+    if has_records { read_sample(&mut open().ok()?, settings, SAMPLE_RECORDS).ok() } else { None }
+}
+
+/// Returns the number of operations to reserve for a file of `bytes` bytes. Unused capacity takes only
+/// address space, whereas a vector that grows leaves copies behind.
+pub(super) fn expected_operations(bytes: u64, settings: &Settings) -> usize {
+    let allowed = settings.memory_bytes_max / LIMIT_BYTES_PER_RESERVATION;
+    (bytes / OPERATION_FILE_BYTES).min(allowed).min(RESERVATIONS_MAX) as usize
 }

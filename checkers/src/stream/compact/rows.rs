@@ -7,19 +7,26 @@
 use std::io::Read;
 
 use super::CompactCheck;
-use super::collectors::{Checked, Collector, RegisterCollector, Request};
+use super::collectors::Request;
+use crate::checker::case::Case;
 use crate::checker::workload::has_repeated_operation;
 use crate::formats::import::assembly::intervals::{Interval, schedule};
 use crate::formats::import::assembly::sort::origin_note;
 use crate::formats::import::options::Settings;
+use crate::history::History;
 use crate::history::event::EventType;
+use crate::history::paired::Source;
 use crate::history::recording::clients::{ProcessNumbers, is_nemesis};
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::{RecordedOperation, reused_note};
+use crate::history::recording::interpretation::NilReads;
 use crate::history::recording::{Process, Record, Recording};
+use crate::history::sources::StreamBuilder;
 use crate::registers::atomicity::linearizable;
+use crate::selection::check::note_alias;
+use crate::selection::lattice;
 use crate::stream::imported::has_further_meaning;
 use crate::util::text::UNIX_TIME_MIN;
+use crate::verdict::options::CheckOptions;
 
 /// The peak memory for an operation without its texts: its row, its events and its check.
 const OPERATION_BYTES: u64 = 320;
@@ -52,11 +59,12 @@ pub(super) fn check(
     let options = (request.options)();
     let has_options =
         options.clock_error > 0 || !options.ignored_functions.is_empty() || settings.options.keyed.is_some();
-    let repeats = ["write", "put"].into_iter().any(|f| has_repeated_operation(sample, f));
-    if has_options || repeats || !request.asks_only_for(&[linearizable::CHECKER.name]) {
+    let repeats = |history: &History<'_>| ["write", "put"].into_iter().any(|f| has_repeated_operation(history, f));
+    let sample = History::of(sample);
+    let has_empty_reads = sample.nil_reads(options.nil_reads) != NilReads::Absent || sample.starts_at_zero();
+    if has_options || has_empty_reads || repeats(&sample) || !request.asks_only_for(&[linearizable::CHECKER.name]) {
         return None;
     }
-    let mut collector = Box::new(RegisterCollector::new(sample, &options)?);
 
     let mut rows =
         Rows { all: Vec::with_capacity(operations), intervals: Vec::with_capacity(operations), ..Rows::default() };
@@ -67,15 +75,29 @@ pub(super) fn check(
     });
     let (streamed, facts) = read.ok().filter(|(_, facts)| is_accepted && facts.has_plain_rows())?;
 
-    let only_linearizable = [linearizable::CHECKER.name.to_owned()];
-    let models = if rows.has_other_names && request.models.is_empty() { &only_linearizable } else { request.models };
+    let has_lattice = request.models.is_empty() && !rows.has_other_names;
     let records = 2 * rows.all.len() as u64;
     let start = rows.intervals.iter().map(|interval| interval.start).min();
     let mut notes = streamed.notes;
     notes.extend(start.filter(|start| *start >= UNIX_TIME_MIN).and_then(origin_note));
-    notes.extend(reused_note(rows.collect(&mut collector)?));
+    let (history, pairing_notes) =
+        rows.in_order()?.finish(Source { format: Some(streamed.format), ..Source::default() });
+    notes.extend(pairing_notes);
 
-    let Checked { verdicts, lattice, case, is_unkeyed_register } = collector.check(Request { models, ..request })?;
+    // Only the records can explain a violation, or doubt it because of an initial value.
+    let real_time_writes = options.real_time_writes || request.models.is_empty();
+    if history.starts_at_zero() || !real_time_writes || repeats(&history) {
+        return None;
+    }
+    let options = CheckOptions { real_time_writes, ..options };
+    let verdict = linearizable::prove_by_zones(history.registers().ok()?, false, &options)?;
+    let lattice = has_lattice.then(|| lattice::of_linearizable(verdict.clone()));
+    let verdicts = match (&lattice, request.models) {
+        (Some(lattice), _) => lattice.verdicts(),
+        (None, []) => vec![verdict],
+        (None, names) => names.iter().map(|name| note_alias(verdict.clone(), name)).collect(),
+    };
+    let case = Case { streamed: Some(history), ..Case::default() };
     Some(CompactCheck {
         format: streamed.format,
         records,
@@ -84,7 +106,6 @@ pub(super) fn check(
         verdicts,
         lattice,
         case,
-        is_unkeyed_register,
     })
 }
 
@@ -93,7 +114,7 @@ impl Rows {
     #[inline]
     fn add(&mut self, record: Record) -> Option<()> {
         let is_plain = |value: &Datum| matches!(value, Datum::Nil | Datum::Int(_) | Datum::Str(_));
-        if has_further_meaning(&record) || record.version.is_some() || !is_plain(&record.value) {
+        if has_further_meaning(&record) || !is_plain(&record.value) {
             return None;
         }
         self.bytes += OPERATION_BYTES / 2 + record.heap_bytes();
@@ -123,42 +144,32 @@ impl Rows {
         Some(())
     }
 
-    /// Passes the operations to the collector in invocation order. Returns how often a process continued
-    /// after an indeterminate operation.
-    fn collect(mut self, collector: &mut RegisterCollector) -> Option<u64> {
+    /// Returns the events in the order of their times, or `None` if two operations of a process overlap.
+    fn in_order(mut self) -> Option<StreamBuilder> {
         let (events, _) = schedule(&mut self.intervals);
-        let mut ends = vec![0; self.all.len()];
-        for (position, event) in (0..).zip(&events) {
-            ends[*event as usize / 2] = position;
-        }
-        collector.reserve(self.all.len());
-
-        let blank = |f: &str| Record::new(EventType::Invoke, Process::Unnamed, f, Datum::Nil);
-        let mut records = ["write", "read"].map(|f| [blank(f), blank(f)]);
-        let mut last_rows: Vec<Option<usize>> = vec![None; self.processes.count as usize];
-        let mut reused = 0;
-        for (position, event) in (0_u32..).zip(events).filter(|(_, event)| event % 2 == 0) {
-            let at = event as usize / 2;
-            let process = self.intervals[at].process?;
-            match last_rows[process as usize].replace(at) {
-                Some(last) if ends[last] > position => return None,
-                last => reused += u64::from(last.is_some_and(|last| self.intervals[last].kind == EventType::Info)),
-            }
-
-            let row = &mut self.all[at];
-            let [invocation, completion] = &mut records[usize::from(row.is_read)];
-            invocation.index = position.into();
-            invocation.process = Process::Client(process.into());
-            invocation.key = row.key.take();
-            completion.kind = self.intervals[at].kind;
-            std::mem::swap(if row.is_read { &mut completion.value } else { &mut invocation.value }, &mut row.value);
-
-            let mut operation = RecordedOperation::begun(invocation, position, 0);
-            operation.complete(completion, ends[at]);
-            if !collector.add(&operation) {
+        let mut builder = StreamBuilder::expecting(self.all.len());
+        let names = ["write", "read"].map(|f| Record::new(EventType::Invoke, Process::Unnamed, f, Datum::Nil));
+        for (index, event) in (0..).zip(events) {
+            let interval = &self.intervals[event as usize / 2];
+            let row = &mut self.all[event as usize / 2];
+            let is_completion = event % 2 == 1;
+            let process = u64::from(interval.process?);
+            let record = Record {
+                index,
+                kind: if is_completion { interval.kind } else { EventType::Invoke },
+                process: Process::Client(process),
+                key: row.key.take(),
+                value: if is_completion == row.is_read {
+                    std::mem::replace(&mut row.value, Datum::Nil)
+                } else {
+                    Datum::Nil
+                },
+                ..names[usize::from(row.is_read)].clone()
+            };
+            if !builder.push(record, Some(process)) {
                 return None;
             }
         }
-        Some(reused)
+        Some(builder)
     }
 }

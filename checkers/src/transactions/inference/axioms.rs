@@ -15,6 +15,7 @@
 //! the complexity of checking transactional consistency, 2019. The running times are those of Moldt
 //! et al., AWDIT, 2025: O(n^1.5) for the first two levels, and O(n * sessions) for the third.
 
+use super::chains::{COLUMNS, Layout, pass_on};
 use super::observations::{ExternalRead, INITIAL, Observed};
 use crate::history::event::Outcome;
 use crate::history::transactions::TransactionHistory;
@@ -136,10 +137,6 @@ pub(crate) fn session(history: &TransactionHistory, observed: &Observed, out: &m
     }
 }
 
-/// The number of vector clock entries that one pass computes. More chains take several passes,
-/// which bounds the memory.
-const COLUMNS: usize = 16;
-
 /// The version orders that `closure` reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Extent {
@@ -167,7 +164,9 @@ pub(crate) fn closure(
     let order = topological_order(before, mask);
     // Each node gets a vector clock, which counts the visible transactions of each chain. One pass
     // computes the entries for one block of `COLUMNS` chains.
-    let chains = Chains::new(history, observed);
+    let mut layout = Layout::of_sessions(history, observed);
+    layout.join_chains(before, mask, &order);
+    let chains = Chains::new(history, observed, layout);
     let mut clocks = vec![[0_u32; COLUMNS]; before.nodes() as usize];
     for block in 0..chains.count.div_ceil(COLUMNS as u32) {
         clocks.fill([0; COLUMNS]);
@@ -183,12 +182,7 @@ pub(crate) fn closure(
                 let column = &mut clock[*chain as usize % COLUMNS];
                 *column = (*column).max(position + 1);
             }
-            for arc in before.outgoing(*node).iter().filter(|arc| arc.kind & mask != 0) {
-                let to = &mut clocks[arc.to as usize];
-                for (to, from) in to.iter_mut().zip(clock) {
-                    *to = (*to).max(from);
-                }
-            }
+            pass_on(clock, *node, before, mask, &mut clocks);
         }
 
         for (id, _) in history.iter() {
@@ -260,9 +254,7 @@ fn topological_order(graph: &Graph, mask: u8) -> Vec<u32> {
     order
 }
 
-/// A partition of the transactions into totally ordered chains. The committed transactions of a
-/// session form a chain. Each indeterminate transaction is its own chain, because the rest of its
-/// session does not follow it.
+/// The writers of each key in each chain of a [`Layout`].
 struct Chains {
     count: u32,
     /// The chain and position of each transaction.
@@ -292,20 +284,8 @@ struct Group {
 }
 
 impl Chains {
-    fn new(history: &TransactionHistory, observed: &Observed) -> Chains {
-        let mut count = history.session_count() as u32;
-        let mut lengths = vec![0_u32; count as usize];
-        let mut positions = vec![(NONE, 0); history.transactions().len()];
-        for (id, transaction) in history.iter().filter(|(id, _)| observed.participates[id.0 as usize]) {
-            let session = transaction.session as usize;
-            if transaction.outcome == Outcome::Ok {
-                positions[id.0 as usize] = (session as u32, lengths[session]);
-                lengths[session] += 1;
-            } else {
-                positions[id.0 as usize] = (count, 0);
-                count += 1;
-            }
-        }
+    fn new(history: &TransactionHistory, observed: &Observed, layout: Layout) -> Chains {
+        let Layout { count, positions } = layout;
 
         // Counting sort by key, then sort each key's writers by chain.
         let mut keys = vec![0_u32; history.key_count() + 1];

@@ -81,6 +81,7 @@ pub(crate) fn transaction_text(history: &TransactionHistory, id: TransactionId) 
         Outcome::Fail => " (aborted)",
         Outcome::Info => " (indeterminate)",
     };
-    let process = if transaction.is_unnamed() { String::new() } else { format!(" of {}", transaction.process) };
+    let process =
+        if transaction.is_unnamed() { String::new() } else { format!(" of {}", history.process(transaction)) };
     format!("Op {}{process}{outcome}: {}.", transaction.index.0, parts.join(", "))
 }

@@ -133,7 +133,7 @@ impl Reasons<'_> {
         let is_list = self.is_list.get(step.origin as usize).copied().unwrap_or_default();
         match step.base() {
             SESSION => {
-                let process = self.history.transaction(TransactionId(step.from)).process;
+                let process = self.history.process(self.history.transaction(TransactionId(step.from)));
                 format!("{process} finished {from} before it started {to}")
             }
             TIME => format!("{from} completed before {to} started"),

@@ -1,7 +1,7 @@
 //! Adds context to the rows of a sequence diagram: faults, the state of each process, and gaps in
 //! time. The focus is the set of operations and keys that the diagram shows.
 
-use hearsay_checkers::History;
+use hearsay_checkers::RunHistory;
 use hearsay_engine::report::FaultReport;
 
 use super::chart::{Life, Row, Shape, Tone};
@@ -47,7 +47,7 @@ pub(super) fn propagate_states(rows: &mut Vec<Row>, columns: usize) {
 }
 
 /// Inserts a gap row wherever more than `GAP_NS` passes between two rows.
-pub(super) fn add_gaps(rows: &mut Vec<Row>, focus: &Focus, history: &History) {
+pub(super) fn add_gaps(rows: &mut Vec<Row>, focus: &Focus, history: &RunHistory) {
     let others: Vec<u64> = history
         .operations
         .iter()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_checkers::{Case, Function, History, Judgement, OpIndex, Operation};
+use hearsay_checkers::{Case, Function, Judgement, OpIndex, Operation, RunHistory};
 use hearsay_engine::RunReport;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::JudgedVerdict;
@@ -198,7 +198,7 @@ pub fn find_focus(
 /// Finds the operation of `history` that corresponds to `of`. `client` identifies the client of an operation.
 pub(super) fn counterpart<'a>(
     of: &Operation,
-    history: &'a History,
+    history: &'a RunHistory,
     client: impl Fn(&Operation) -> u64,
 ) -> Option<&'a Operation> {
     let same = |other: &&Operation| {

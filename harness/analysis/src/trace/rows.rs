@@ -14,7 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_checkers::{Event as HistoryEvent, EventType, Function, History, OpIndex};
+use hearsay_checkers::{Event as HistoryEvent, EventType, Function, OpIndex, RunHistory};
 use hearsay_core::message::OperationId;
 use hearsay_core::{Key, Link, NodeId, Version};
 use hearsay_engine::report::FaultReport;
@@ -192,7 +192,7 @@ impl StoredVersions {
 }
 
 /// Builds the chart of the operations in focus.
-pub fn tell(trace: &Trace, focus: &Focus, history: &History, faults: &[FaultReport]) -> Chart {
+pub fn tell(trace: &Trace, focus: &Focus, history: &RunHistory, faults: &[FaultReport]) -> Chart {
     let index = Index::of(trace.notes());
     let mut builder = RowBuilder::new(trace, focus, &index);
     for note in trace.notes() {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_checkers::{Event as HistoryEvent, EventType, Function, History, OpIndex, ProcessId};
+use hearsay_checkers::{Event as HistoryEvent, EventType, Function, OpIndex, ProcessId, RunHistory};
 use hearsay_core::message::OperationId;
 use hearsay_core::{ClientResponse, Key, NodeId, RequestId, Value, Version, WallTime};
 use hearsay_engine::load::Load;
@@ -34,7 +34,7 @@ fn event(index: u64, time: u64, kind: EventType) -> HistoryEvent {
 }
 
 /// A write by c4 at n1. It reaches n2 late and n3 never, and n2 is killed before it syncs.
-fn a_write() -> (Trace, Focus, History) {
+fn a_write() -> (Trace, Focus, RunHistory) {
     const MS: u64 = 1_000_000;
     let key = Key(b"k7".to_vec());
     let write = || vec![Say::Write(OperationId(9), key.clone(), version("311"))];
@@ -84,7 +84,7 @@ fn a_write() -> (Trace, Focus, History) {
         everything: false,
         why: Vec::new(),
     };
-    (Trace::with_notes(notes), focus, History::from_events(events).unwrap())
+    (Trace::with_notes(notes), focus, RunHistory::from_events(events).unwrap())
 }
 
 #[test]

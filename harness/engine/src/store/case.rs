@@ -7,7 +7,7 @@ use std::{fs, io};
 use hearsay_checkers::import::ImportError;
 use hearsay_checkers::import::{Format, ImportOptions, read_recording};
 use hearsay_checkers::record::Recording;
-use hearsay_checkers::{Case, FaultWindow, FinalState, History, Phase, read_jsonl};
+use hearsay_checkers::{Case, FaultWindow, FinalState, Phase, RunHistory, read_jsonl};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -48,7 +48,7 @@ pub fn load_case(path: &Path) -> Result<Case, StoreError> {
         // The history may be of a data type that Hearsay's nodes lack. If it is not a history at
         // all, the first parser's error is more helpful.
         Err(error) => match recorded() {
-            Ok(recording) if recording.client_records().next().is_some() => (History::default(), Some(recording)),
+            Ok(recording) if recording.client_records().next().is_some() => (RunHistory::default(), Some(recording)),
             _ => return Err(error),
         },
     };
@@ -57,7 +57,7 @@ pub fn load_case(path: &Path) -> Result<Case, StoreError> {
 
 /// Returns whether checking needs a [`Recording`], because the history has non-numeric values that
 /// its operations do not store.
-pub fn needs_recording(history: &History) -> bool {
+pub fn needs_recording(history: &RunHistory) -> bool {
     history.has_collections || history.operations.iter().any(|operation| !operation.f.is_of_register())
 }
 
@@ -70,7 +70,7 @@ pub fn recording_of(file: impl io::Read) -> Result<Recording, ImportError> {
     read_recording(file, &options)
 }
 
-fn load_history(path: &Path) -> Result<History, StoreError> {
+fn load_history(path: &Path) -> Result<RunHistory, StoreError> {
     let file = open_lines(path).map_err(failed("can't read", path))?;
     read_jsonl(file).map_err(|error| StoreError::History { path: path.to_owned(), reason: error.to_string() })
 }

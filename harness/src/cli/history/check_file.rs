@@ -405,8 +405,7 @@ fn check_models(
 
     let is_register_model = |model: &String| REGISTER_MODELS.iter().any(|known| known.name == model && known.unasked);
     let has_all_levels = Level::ALL.iter().all(|level| required.iter().any(|model| model == level.name()));
-    if !case.history.operations.is_empty()
-        || (has_all_levels && required.len() == Level::ALL.len())
+    if (has_all_levels && required.len() == Level::ALL.len())
         || (required.len() > 1 && required.iter().all(is_register_model))
     {
         let lattice = strongest_by(case, options);

@@ -204,8 +204,8 @@ fn verdicts_of_copy(
     let request = Request { needs_case: true, ..Request::default() };
     let loaded = files.input.check_or_load(&request, args.known.as_deref(), &|| args.models.options());
     let mut case = loaded.map_err(|_| Unusable::Detached)?.case;
-    if traces.has_siblings && case.history.operations.is_empty() {
-        // A small history is loaded as records, and only the operations of a run have siblings.
+    if traces.has_siblings {
+        // Only the operations of a run have siblings.
         let history = files.input.texts().next().and_then(|text| read_jsonl(text).ok());
         case = Case { history: history.ok_or(Unusable::Detached)?, ..Case::default() };
     }

@@ -192,7 +192,7 @@ fn a_history_is_streamed_under_a_memory_limit() {
     let workdir = TestDirectory::new();
     let mut lines = String::new();
     for operation in 0..400_u64 {
-        let (f, value) = if operation % 2 == 0 { ("write", operation) } else { ("read", operation - 1) };
+        let (f, value) = if operation % 2 == 0 { ("write", operation + 2) } else { ("read", operation + 1) };
         for (at, kind) in ["invoke", "ok"].into_iter().enumerate() {
             let index = operation * 2 + at as u64;
             let value = if f == "read" && kind == "invoke" { "null".to_owned() } else { value.to_string() };
@@ -205,15 +205,15 @@ fn a_history_is_streamed_under_a_memory_limit() {
     }
     workdir.file("good.jsonl", &lines);
     let check = |name: &str| workdir.run(&["check", name, "--model", "linearizable,regular", "--memory", "100kB"]);
-    // If a model needs more than one pass and exceeds the memory limit, the verdict is unknown and
-    // states the required memory.
+    // If a model needs all operations of a key and they exceed the memory limit, the verdict is unknown
+    // and states the required memory.
     check("good.jsonl")
         .expect_code(2)
-        .expect_output("Checked 400 operations while reading, in 1 pass over the file.")
+        .expect_output("Checked 400 operations while reading, in 2 passes over the file.")
         .expect_output("needs 280.0 kB for 400 operations, but the limit is 100.0 kB");
     workdir.file(
         "bad.jsonl",
-        &lines.replace("\"read\",\"key\":\"x\",\"value\":398", "\"read\",\"key\":\"x\",\"value\":4"),
+        &lines.replace("\"read\",\"key\":\"x\",\"value\":400", "\"read\",\"key\":\"x\",\"value\":4"),
     );
     check("bad.jsonl").expect_code(1).expect_output("the first violation in the history");
 }

@@ -19,10 +19,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Change, Changes, NEVER, Violation};
 use crate::checker::per_key::operation_label;
 use crate::history::event::ProcessId;
-use crate::history::recording::pairing::RecordedOperation;
+use crate::history::operation::PairedOperation;
 use crate::util::text::{capitalized, counted};
 
-type Operation<'o, 'r> = &'o RecordedOperation<'r>;
+type Operation<'o, 'r> = &'o PairedOperation<'r>;
 
 /// The part of a gap that one process saw.
 struct View<'o, 'r> {
@@ -178,7 +178,7 @@ impl<'o, 'r> Sightings<'o, 'r> {
     }
 }
 
-fn end(operation: &RecordedOperation<'_>) -> u32 {
+fn end(operation: &PairedOperation<'_>) -> u32 {
     operation.ended.unwrap_or(NEVER)
 }
 

@@ -7,10 +7,11 @@
 use std::collections::BTreeMap;
 
 use super::is_watch;
-use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::per_key::{has_nothing_to_judge, operation_label};
+use crate::history::History;
 use crate::history::event::Outcome;
-use crate::history::recording::pairing::RecordedOperation;
+use crate::history::operation::PairedOperation;
 use crate::util::text::capitalized;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -29,25 +30,24 @@ const WAIT_MIN: u64 = 100 * MILLISECOND;
 const MARGIN_MAX: u64 = 250 * MILLISECOND;
 
 /// Makes the verdict of a run unknown if it found no violation but several watches stalled.
-pub(super) fn account_for_stalls(case: &Case, mut verdict: Verdict) -> Verdict {
-    if !case.is_run() || !(verdict.judgement == Judgement::Holds || has_nothing_to_judge(&verdict)) {
+pub(super) fn account_for_stalls(history: &History<'_>, context: &Context<'_>, mut verdict: Verdict) -> Verdict {
+    if !context.is_run() || !(verdict.judgement == Judgement::Holds || has_nothing_to_judge(&verdict)) {
         return verdict;
     }
-    let Ok(operations) = case.recorded_operations() else { return verdict };
+    let Ok(operations) = crate::checker::per_key::all_operations(history) else { return verdict };
 
-    let served = Served::of(&operations.all);
-    let unsuccessful = operations.all.iter().filter(|operation| is_watch(operation.f()) && !operation.is_ok());
-    let stalled: Vec<_> = unsuccessful.filter(|watch| is_stalled(watch, case, &served)).collect();
+    let served = Served::of(&operations);
+    let unsuccessful = operations.iter().filter(|operation| is_watch(operation.f()) && !operation.is_ok());
+    let stalled: Vec<_> = unsuccessful.filter(|watch| is_stalled(watch, context, &served)).collect();
 
     // If other operations lose messages without a fault, about as many watches do.
-    let is_calm = |operation: &&RecordedOperation<'_>| {
-        let times = operation.invoked_at().zip(operation.completion.and_then(|record| record.time));
-        times.is_some_and(|(from, to)| is_outside_faults(case, from, to))
+    let is_calm = |operation: &&PairedOperation<'_>| {
+        let times = operation.invoked_at().zip(operation.completion().and_then(|record| record.time()));
+        times.is_some_and(|(from, to)| is_outside_faults(context, from, to))
     };
-    let others =
-        operations.all.iter().filter(|operation| !is_watch(operation.f()) && operation.outcome == Outcome::Info);
+    let others = operations.iter().filter(|operation| !is_watch(operation.f()) && operation.outcome == Outcome::Info);
     let lost_messages = others.filter(is_calm).count();
-    let watches = operations.all.iter().filter(|operation| is_watch(operation.f())).count();
+    let watches = operations.iter().filter(|operation| is_watch(operation.f())).count();
     if stalled.len() < STALLS_MIN + lost_messages.min(watches * EXEMPT_PERCENT_MAX / 100) {
         return verdict;
     }
@@ -65,20 +65,20 @@ pub(super) fn account_for_stalls(case: &Case, mut verdict: Verdict) -> Verdict {
 }
 
 /// Whether an unsuccessful watch waited for a healthy node.
-fn is_stalled(watch: &RecordedOperation<'_>, case: &Case, served: &Served<'_>) -> bool {
-    let Some((from, to)) = watch.invoked_at().zip(watch.completion.and_then(|record| record.time)) else {
+fn is_stalled(watch: &PairedOperation<'_>, context: &Context<'_>, served: &Served<'_>) -> bool {
+    let Some((from, to)) = watch.invoked_at().zip(watch.completion().and_then(|record| record.time())) else {
         return false;
     };
     let wait = to.saturating_sub(from);
     let margin = (wait / 4).min(MARGIN_MAX);
 
     wait >= WAIT_MIN
-        && served.any_between(watch.invocation.node.as_deref(), from + margin, to - margin)
-        && is_outside_faults(case, from, to)
+        && served.any_between(watch.invocation().node().map(|node| &**node), from + margin, to - margin)
+        && is_outside_faults(context, from, to)
 }
 
-fn is_outside_faults(case: &Case, from: u64, to: u64) -> bool {
-    case.faults.iter().all(|fault| to < fault.from || fault.to.saturating_add(AFTERMATH) < from)
+fn is_outside_faults(context: &Context<'_>, from: u64, to: u64) -> bool {
+    context.run.faults.iter().all(|fault| to < fault.from || fault.to.saturating_add(AFTERMATH) < from)
 }
 
 /// For each node, the sorted start times of its successful operations. Each comes with the earliest
@@ -86,11 +86,11 @@ fn is_outside_faults(case: &Case, from: u64, to: u64) -> bool {
 struct Served<'r>(BTreeMap<Option<&'r str>, Vec<(u64, u64)>>);
 
 impl<'r> Served<'r> {
-    fn of(operations: &[RecordedOperation<'r>]) -> Served<'r> {
+    fn of(operations: &[PairedOperation<'r>]) -> Served<'r> {
         let mut nodes: BTreeMap<_, Vec<(u64, u64)>> = BTreeMap::new();
         for operation in operations.iter().filter(|operation| operation.is_ok()) {
             let times = operation.invoked_at().zip(operation.ended_at());
-            nodes.entry(operation.invocation.node.as_deref()).or_default().extend(times);
+            nodes.entry(operation.invocation().node().map(|node| &**node)).or_default().extend(times);
         }
 
         for times in nodes.values_mut() {

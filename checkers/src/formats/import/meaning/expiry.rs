@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::absence::{RunningMax, observed, register_name, stored};
 use super::edits::{Edits, by_key};
-use crate::checker::ignorable::is_ignorable;
 use crate::checker::read_results::collects_writes;
 use crate::formats::import::fields::marks::Lifetime;
 use crate::formats::import::fields::reading::Expiry;
+use crate::history::History;
 use crate::history::event::{EventType, Outcome};
+use crate::history::ignorable::is_ignorable;
 use crate::history::recording::conditions::{Condition, Refusal};
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
@@ -25,7 +26,7 @@ const EXPIRY: &str = "the time to live";
 /// Rewrites the operations that may have found a key expired.
 pub(super) fn delete_expired<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
     edits.note("A read of nil after the key's time to live is checked as the delete of that key.");
-    let is_modeled = edits.recording.has_times() && !collects_writes(edits.recording);
+    let is_modeled = edits.recording.has_times() && !collects_writes(&History::of(edits.recording));
 
     for mut operations in by_key(operations) {
         operations.retain(|operation| {

@@ -9,6 +9,7 @@ use crate::checker::read_results::collects_writes;
 use crate::datatypes::counters::counter;
 use crate::formats::import::fields::reading::Initial;
 use crate::formats::import::fields::{functions, numbers};
+use crate::history::History;
 use crate::history::event::{EventType, Outcome};
 use crate::history::recording::conditions::{Condition, Refusal};
 use crate::history::recording::datum::Datum;
@@ -17,6 +18,8 @@ use crate::history::recording::{Process, Record};
 
 /// The name of the process that writes the initial values, and of a value that no read reveals.
 const INITIAL: &str = "the initial state";
+/// With fewer writes than this, the values of a key can all differ by chance.
+const UNIQUE_WRITES_MIN: usize = 4;
 
 /// A sign that a key had a value before the history began.
 struct Sign {
@@ -42,7 +45,10 @@ pub(super) fn resolve<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edit
         None => !is_step(it) && register_name(it).is_none() && functions::is_function(it.f()),
     };
     let has_data = is_counter || operations.iter().any(|it| register_name(it).is_some());
-    if !has_data || operations.iter().any(is_other_type) || (!is_counter && collects_writes(edits.recording)) {
+    if !has_data
+        || operations.iter().any(is_other_type)
+        || (!is_counter && collects_writes(&History::of(edits.recording)))
+    {
         return;
     }
 
@@ -122,7 +128,8 @@ fn register_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
         let expected = if let Some(Condition::Value(value)) = Condition::of(operation) { Some(value) } else { None };
         let value = observed(operation).or(expected).filter(|value| !value.is_nil())?;
         let is_written = first_writes.get(&Some(value)).is_some_and(|began| Some(*began) < operation.ended);
-        let is_restored = || operations.iter().any(|it| it.began > first_change && stored(it) == Some(value));
+        let is_written_again = || operations.iter().any(|it| it.began > first_change && stored(it) == Some(value));
+        let is_restored = || is_written_again() && !is_among_unique_values(value, operations);
         (!is_written).then(|| Sign { is_restored: is_restored(), ..Sign::new(value.clone(), operation) })
     });
 
@@ -134,6 +141,14 @@ fn register_sign(operations: &[RecordedOperation<'_>]) -> Option<Sign> {
     let created = writes().find(|it| it.outcome != Outcome::Fail && !needs_key(it)).map_or(u32::MAX, |it| it.began);
     let by_presence = early().find(|it| needs_key(it) && it.ended.is_some_and(|ended| ended < created));
     by_value.or(by_presence.map(|it| Sign::new(Datum::text(INITIAL), it)))
+}
+
+/// Whether clients write a new value each time, and go on after `value`. Such clients restore nothing.
+fn is_among_unique_values(value: &Datum, operations: &[RecordedOperation<'_>]) -> bool {
+    let written: Vec<&Datum> = operations.iter().filter_map(stored).collect();
+    written.len() >= UNIQUE_WRITES_MIN
+        && written.last() != Some(&value)
+        && written.iter().collect::<BTreeSet<_>>().len() == written.len()
 }
 
 /// Finds a read before the first change of a counter, or else a lowest total that the earlier

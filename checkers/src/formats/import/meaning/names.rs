@@ -8,27 +8,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::choices::Source;
 use super::edits::Edits;
 use super::increments::{self, Values};
-use crate::checker::ignorable::IGNORABLE;
-use crate::checker::{per_key, read_results};
+use crate::checker::read_results;
 use crate::formats::import::fields::functions::{self, PUT_IF_ABSENT, PUT_IF_PRESENT, TO_TOTAL, UPDATE};
 use crate::formats::import::fields::marks::Mark;
 use crate::formats::import::fields::reply::{Cause, Reply};
 use crate::formats::import::fields::synonyms::{
     self, IN_LOGS, IN_QUEUES, IN_REGISTERS, IN_SETS, Translations, standard_name,
 };
+use crate::history::History;
 use crate::history::event::EventType;
+use crate::history::event::Function;
+use crate::history::ignorable::IGNORABLE;
 use crate::history::recording::conditions::Condition;
 use crate::history::recording::datum::Datum;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::history::recording::{Process, Recording};
-use crate::history::registers::from_recording::register_function;
 use crate::selection::applicable::applicable;
 
 pub(super) fn translate<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {
     let recording = edits.recording;
     let source = edits.source;
     let table = table(recording, source);
-    let names = per_key::function_names(recording);
+    let names = recording.function_names();
     // An invocation that was logged separately cannot contain a result.
     let may_have_totals = source.has_one_value
         && recording.reading.paired_by_index
@@ -130,13 +131,13 @@ fn plausible<'f>(
 
 /// Returns the standard name of a function, unless the models know its own name.
 fn translation(table: Translations, name: &str) -> Option<&'static str> {
-    let is_known = table == IN_REGISTERS && (register_function(name).is_some() || name == "compare-and-set");
+    let is_known = table == IN_REGISTERS && (Function::of_register(name).is_some() || name == "compare-and-set");
     standard_name(table, name).filter(|standard| *standard != name && !is_known)
 }
 
 /// Returns the table of the history's data type, if some of its functions need a translation.
 pub(super) fn table(recording: &Recording, source: &Source) -> Option<Translations> {
-    let mut names = if source.synonyms.is_enabled { per_key::function_names(recording) } else { return None };
+    let mut names = if source.synonyms.is_enabled { recording.function_names() } else { return None };
     names.retain(|name| {
         let is_neutral = matches!(*name, "watch" | "revision" | "assign" | "subscribe" | "crash");
         source.synonyms.applies_to(name)
@@ -160,14 +161,14 @@ fn data_type(recording: &Recording, names: &[&str]) -> Option<Translations> {
     };
     let is_textual = recording.reading.is_textual;
 
-    if fits(IN_REGISTERS, &["put"]) && !read_results::collects_writes(recording) {
+    if fits(IN_REGISTERS, &["put"]) && !read_results::collects_writes(&History::of(recording)) {
         // Without a key, and in Jepsen's tests, each insert creates another row.
         let is_row_write =
-            |name: &&str| standard_name(IN_REGISTERS, name) == Some("put") && register_function(name).is_none();
+            |name: &&str| standard_name(IN_REGISTERS, name) == Some("put") && Function::of_register(name).is_none();
         let has_keys = || is_textual && recording.records.iter().any(|record| record.key.is_some());
         return (!names.iter().any(is_row_write) || has_keys()).then_some(IN_REGISTERS);
     }
-    if is_textual && fits(IN_SETS, &["add"]) && read_results::any_collection(recording) {
+    if is_textual && fits(IN_SETS, &["add"]) && read_results::any_collection(&History::of(recording)) {
         // A delete without an element removes the entire set.
         let clears = recording.records.iter().any(|record| &*record.f == "delete" && record.value.is_nil());
         return (!clears).then_some(IN_SETS);

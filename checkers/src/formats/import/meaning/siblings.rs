@@ -4,6 +4,7 @@ use super::absence::observed;
 use super::edits::{Edits, by_key};
 use crate::checker::read_results::collects_writes;
 use crate::formats::import::fields::functions::is_write;
+use crate::history::History;
 use crate::history::recording::pairing::RecordedOperation;
 use crate::util::text::shell_quoted;
 
@@ -13,7 +14,7 @@ pub(super) fn doubt<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<
     let Some(write) = operations.iter().find(|it| is_write(it.f()) && (it.key().is_some() || it.f() == "put")) else {
         return;
     };
-    if !collects_writes(edits.recording) {
+    if !collects_writes(&History::of(edits.recording)) {
         return;
     }
 

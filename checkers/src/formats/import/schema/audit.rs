@@ -103,6 +103,34 @@ struct Usage {
     /// Values in completions, until one repeats.
     seen: BTreeSet<Datum>,
     repeats: bool,
+    /// The text that accompanied the write of each value, until a read of one has another text.
+    writers: BTreeMap<Datum, Datum>,
+    has_crossing: bool,
+    /// Reads that had the same text as the write of their value.
+    agreements: u64,
+}
+
+impl Usage {
+    /// Notes whether a value stays with the text in this field, as it would stay with its key.
+    fn follow_value(&mut self, text: &Datum, record: &Record, remembered: &mut usize) {
+        let is_write = functions::is_write(&record.f);
+        match self.writers.get(&record.value) {
+            Some(written) if written == text => self.agreements += u64::from(!is_write),
+            Some(_) => {
+                self.has_crossing = true;
+                self.writers.clear();
+            }
+            None if is_write && *remembered < REMEMBERED_MAX => {
+                *remembered += 1;
+                self.writers.insert(record.value.clone(), text.clone());
+            }
+            None => {}
+        }
+    }
+
+    fn divides_values(&self) -> bool {
+        !self.has_crossing && self.agreements >= OPERATIONS_FOR_REPEATS
+    }
 }
 
 /// Watches the records of a history and their leftover fields.
@@ -185,6 +213,9 @@ impl Audit {
         usage.zeros_in_swaps += u64::from(is_swap && *value == Datum::Int(0));
         usage.in_writes += u64::from(functions::needs_value(&record.f));
 
+        if record.key.is_none() && !usage.has_crossing && value.as_name().is_some() && !record.value.is_nil() {
+            usage.follow_value(value, record, &mut self.remembered);
+        }
         if record.kind != EventType::Invoke && !usage.repeats && usage.profile.collections == 0 {
             usage.repeats = usage.seen.contains(value);
             if self.remembered < REMEMBERED_MAX {
@@ -266,12 +297,18 @@ impl Audit {
             // A log of events may name the key only in the invocation.
             let is_everywhere = profile.values * 2 >= self.rows && profile.collections == 0;
             let may_repeat = *repeats || self.completions < OPERATIONS_FOR_REPEATS || profile.values < self.rows;
-            is_everywhere && profile.varies && may_repeat && !is_metadata(field) && !field.is_timeout()
+            is_everywhere && profile.varies && may_repeat && !field.is_timeout()
         };
         let has_views = mapping.view_function.is_some();
         if is_unassigned(Role::Key) && self.transactions == 0 && !has_views {
             let is_named = |field: &Field| !is_edn || KEY_WORDS.contains(&field.word.as_str());
-            let mut found = candidates(&|field, usage| identifies(field, usage) && is_named(field));
+            // A name such as `cache_key` or `tag` does not rule out a key.
+            let may_be_key = |field: &Field, usage: &Usage| {
+                let last_word = field.word.rsplit('-').next().unwrap_or_default();
+                !is_metadata(field) || usage.divides_values() || Role::find(last_word) == Some(Role::Key)
+            };
+            let mut found =
+                candidates(&|field, usage| identifies(field, usage) && is_named(field) && may_be_key(field, usage));
             // A namespace alone, or a name without its namespace, would merge different objects.
             let mut key = candidates(&|field, _| found.contains(&&*field.name) && field.may_be_namespace());
             let mut names: Vec<&str> = found.iter().copied().filter(|name| !key.contains(name)).collect();
@@ -286,7 +323,7 @@ impl Audit {
             gaps.push((Role::Key, found));
         }
         if is_unassigned(Role::Process) && !has_several_files && !(has_views && mapping.has(Role::Node)) {
-            gaps.push((Role::Process, candidates(&identifies)));
+            gaps.push((Role::Process, candidates(&|field, usage| identifies(field, usage) && !is_metadata(field))));
         }
 
         gaps.retain(|(_, candidates)| !candidates.is_empty());

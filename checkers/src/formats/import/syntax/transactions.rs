@@ -22,8 +22,8 @@ use crate::history::event::{EventType, OpIndex, Outcome, ProcessId};
 use crate::history::recording::datum::{Datum, Text};
 use crate::history::recording::names::Names;
 use crate::history::recording::{Process, Record};
+use crate::history::transactions::converter::Converter;
 use crate::history::transactions::{HistoryTooLarge, TransactionHistory};
-use crate::transactions::from_recording::Converter;
 
 /// Accumulates transactions while a file is parsed.
 #[derive(Debug)]
@@ -112,7 +112,7 @@ impl Transactions {
         records
     }
 
-    /// Converts the transactions to the history that [`TransactionHistory::from_recording`] would
+    /// Converts the transactions to the history that [`TransactionHistory::of`] would
     /// build from their records.
     pub(crate) fn into_history(
         mut self,

@@ -5,7 +5,8 @@
 
 use super::delta;
 use super::measurement::Measurement;
-use crate::checker::case::Case;
+use crate::checker::context::Context;
+use crate::history::History;
 use crate::history::registers::RegisterOp;
 use crate::registers::atomicity::linearizable;
 use crate::registers::reads_from::Graph;
@@ -32,7 +33,8 @@ pub(super) struct Bounds {
 }
 
 impl Bounds {
-    pub(super) fn judge(&self, mut measured: Measurement<'_>, case: &Case, options: &CheckOptions) -> Verdict {
+    pub(super) fn judge(&self, mut measured: Measurement<'_>, history: &History<'_>, context: &Context<'_>) -> Verdict {
+        let options = context.options;
         let registers = measured.registers;
         let graph = Graph::new(registers);
         let duplicates = graph.duplicate_write_message();
@@ -90,7 +92,8 @@ impl Bounds {
 
         let is_linearizable = || {
             let options = CheckOptions { real_time_writes: true, orders: None, ..options.clone() };
-            !measured.has_siblings && (linearizable::CHECKER.check)(case, &options).judgement == Judgement::Holds
+            !measured.has_siblings
+                && (linearizable::CHECKER.check)(history, &context.with_options(&options)).judgement == Judgement::Holds
         };
         let duplicates = if self.age_ms.is_some() { duplicates } else { None };
         match duplicates.or_else(|| self.doubt(&measured)) {
@@ -176,7 +179,7 @@ impl Bounds {
 fn describe_read(measured: &Measurement<'_>, read: &RegisterOp) -> String {
     let key = measured.registers.key_of(read);
     let value = measured.registers.text_of(read.value());
-    format!("Key {key}: {} read {value} ({})", read.process, read.index)
+    format!("Key {key}: {} read {value} ({})", measured.registers.process(read), read.index)
 }
 
 fn report_impossible(measured: Measurement<'_>, mut reads: Vec<&RegisterOp>) -> Verdict {

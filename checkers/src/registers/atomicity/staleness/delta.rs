@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use super::measurement::Measurement;
 use super::order::Key;
 use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::per_key::has_nothing_to_judge;
 use crate::history::event::{Function, ProcessId};
 use crate::history::registers::{OPEN, RegisterOp, Registers};
@@ -54,7 +55,8 @@ pub(super) fn lower_bound<'h>(measured: &Measurement<'h>, graph: &Graph<'_>) -> 
 /// Checks whether the keys that [`lower_bound`] leaves open are linearizable if reads begin `delta` earlier.
 pub(super) fn confirm(measured: &Measurement<'_>, delta: u64, options: &CheckOptions) -> Judgement {
     let has = |key: &Key<'_>, f: Function| key.positions.iter().any(|at| key.ops[*at].f == f && key.ops[*at].absent);
-    let mut shifted = Registers { keys: measured.registers.keys.clone(), ..Registers::default() };
+    let mut shifted = measured.registers.with_ops(Vec::new());
+    shifted.sessions = 0;
     for key in measured.keys.iter().filter(|key| has(key, Function::Delete) && has(key, Function::Read)) {
         add_shifted(key, delta, &mut shifted);
     }
@@ -64,7 +66,7 @@ pub(super) fn confirm(measured: &Measurement<'_>, delta: u64, options: &CheckOpt
     shifted.ops.sort_by_cached_key(|op| op.invoked);
 
     let options = CheckOptions { real_time_writes: true, orders: None, ..options.clone() };
-    let verdict = (linearizable::CHECKER.check)(&Case { registers: Some(shifted), ..Case::default() }, &options);
+    let verdict = linearizable::check_registers(&shifted, &Context::new(&Case::default(), &options));
     if has_nothing_to_judge(&verdict) { Judgement::Holds } else { verdict.judgement }
 }
 

@@ -20,7 +20,9 @@ mod timed;
 use self::bounds::Bounds;
 use self::measurement::Measurement;
 use crate::checker::case::Case;
+use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder, Timing};
+use crate::history::History;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 
@@ -44,24 +46,31 @@ pub(crate) const CHECKER: Checker = Checker {
 /// Measures the staleness of a run without checking it. The verdict is never `violated`, and
 /// [`Staleness::of`](crate::Staleness::of) returns its figures.
 pub fn measure_staleness(case: &Case, options: &CheckOptions) -> Verdict {
-    measure(case, options, |measured| measured.finish())
+    measure(&case.to_register_history(), &Context::new(case, options), |measured| measured.finish())
 }
 
 /// Checks a run against [`CheckOptions::staleness_ms_max`] and a maximum number of stale reads per
 /// million. The verdict is `unknown` if the run has too few reads to test these bounds.
 pub fn check_staleness(case: &Case, options: &CheckOptions, per_million: Option<u32>) -> Verdict {
     let bounds = Bounds { age_ms: options.staleness_ms_max, per_million, needs_sample: true };
-    measure(case, options, |measured| bounds.judge(measured, case, options))
+    judge(&bounds, &case.to_register_history(), &Context::new(case, options))
 }
 
-fn check(case: &Case, options: &CheckOptions) -> Verdict {
-    let bounds = Bounds { age_ms: options.staleness_ms_max, per_million: None, needs_sample: false };
-    measure(case, options, |measured| bounds.judge(measured, case, options))
+fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
+    judge(
+        &Bounds { age_ms: context.options.staleness_ms_max, per_million: None, needs_sample: false },
+        history,
+        context,
+    )
 }
 
-fn measure(case: &Case, options: &CheckOptions, judge: impl FnOnce(Measurement<'_>) -> Verdict) -> Verdict {
-    match timed::timed_registers(case) {
-        Ok((registers, spans)) => judge(Measurement::new(case, &registers, &spans, options)),
+fn judge(bounds: &Bounds, history: &History<'_>, context: &Context<'_>) -> Verdict {
+    measure(history, context, |measured| bounds.judge(measured, history, context))
+}
+
+fn measure(history: &History<'_>, context: &Context<'_>, judge: impl FnOnce(Measurement<'_>) -> Verdict) -> Verdict {
+    match timed::timed_registers(history) {
+        Ok((registers, spans)) => judge(Measurement::new(context.run, &registers, &spans, context.options)),
         Err(why) => Verdict::new(STALENESS).inconclusive(why),
     }
 }

@@ -1,22 +1,21 @@
-//! Converts a case to registers whose times are nanoseconds.
+//! Indexes the registers of a history with nanoseconds as their times.
 //!
-//! The other register models need only the order of a recording. Staleness needs its timestamps, and
+//! The other register models need only the order of an imported history. Staleness needs its timestamps, and
 //! it can treat a compare-and-set as a write of the new value.
 
 use std::borrow::Cow;
 
 use super::CHECKER;
 use super::order::Span;
-use crate::checker::case::Case;
-use crate::checker::clock_error::widen_registers;
+use crate::checker::per_key::all_operations;
+use crate::history::History;
 use crate::history::event::{EventType, Function, Outcome};
-use crate::history::recording::Recording;
+use crate::history::operation::PairedOperation;
 use crate::history::recording::clients::ByProcess;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::RecordedOperation;
-use crate::history::registers::from_recording::{begins_as_zero, register_function};
 use crate::history::registers::{Clock, OPEN, RegisterOp, Registers, Sessions};
-use crate::util::hash::Interner;
+use crate::history::time_bounds::Bound;
+use crate::history::to_registers::access;
 use crate::verdict::reason::{Inconclusive, Reason};
 
 /// The nanoseconds by which timestamps may contradict the order of the records. A client reads the
@@ -24,17 +23,13 @@ use crate::verdict::reason::{Inconclusive, Reason};
 const DISORDER_MAX: u64 = 100_000_000;
 
 /// Returns the registers, and the span of each operation.
-pub(super) fn timed_registers(case: &Case) -> Result<(Cow<'_, Registers>, Vec<Span>), Inconclusive> {
-    if let Some(recording) = &case.recording
-        && case.registers.is_none()
-        && case.history.operations.is_empty()
-    {
-        return from_recording(case, recording).map(|(registers, spans)| (Cow::Owned(registers), spans));
+pub(super) fn timed_registers<'h>(history: &'h History<'_>) -> Result<(Cow<'h, Registers>, Vec<Span>), Inconclusive> {
+    match history.registers() {
+        Ok(registers) if registers.clock == Clock::Nanoseconds => {
+            Ok((Cow::Borrowed(registers), registers.ops.iter().map(Span::of).collect()))
+        }
+        _ => with_timestamps(history).map(|(registers, spans)| (Cow::Owned(registers), spans)),
     }
-
-    let registers = case.registers().map_err(|unfit| unfit.0)?;
-    let spans = registers.ops.iter().map(Span::of).collect();
-    if registers.clock == Clock::Nanoseconds { Ok((registers, spans)) } else { Err(no_timestamps()) }
 }
 
 fn unmeasurable(reason: Reason, problem: &str) -> Inconclusive {
@@ -45,84 +40,84 @@ fn no_timestamps() -> Inconclusive {
     unmeasurable(Reason::NotApplicable, "The history has no timestamps")
 }
 
-fn from_recording(case: &Case, recording: &Recording) -> Result<(Registers, Vec<Span>), Inconclusive> {
-    let operations = case.recorded_operations()?;
-    if recording.no_real_time || !recording.has_times() {
+fn with_timestamps(history: &History<'_>) -> Result<(Registers, Vec<Span>), Inconclusive> {
+    let operations = all_operations(history)?;
+    if !history.has_real_time() || !history.has_times() {
         return Err(no_timestamps());
     }
-    if let Some(line) = operations.ambiguous_line {
+    if let Some(line) = history.source.ambiguous_line {
         return Err(unmeasurable(Reason::Order, &format!("Line {line} could complete any of several operations")));
     }
+    for operation in &operations {
+        function_and_value(operation)?;
+    }
 
-    let initial = if begins_as_zero(recording) { Datum::Int(0) } else { Datum::Nil };
-    let mut keys = Interner::default();
-    let mut values = Interner::default();
+    let initial = if history.starts_at_zero() { Datum::Int(0) } else { Datum::Nil };
+    let mut registers = Registers::with_accesses(history, Clock::Nanoseconds, |operation| {
+        let (f, value) = function_and_value(operation).expect("the operations were checked above");
+        (f, value.filter(|value| **value != initial))
+    });
+
+    // The order within a process is certain, even under a bound that gives each operation its own client.
     let mut sessions = Sessions::default();
-    let mut ops = Vec::with_capacity(operations.all.len());
     let mut clients: ByProcess<'_, Option<_>> = ByProcess::default();
-    for operation in &operations.all {
-        // The order within a process is certain, even under a bound that gives each operation its own client.
+    for (op, operation) in registers.ops.iter_mut().zip(&operations) {
         let client = match clients.of(operation.process()) {
-            Some(first) if recording.reading.known.is_empty() => *first.get_or_insert(operation.client()),
+            Some(first) if history.source.reading.known.is_empty() => *first.get_or_insert(operation.client()),
             _ => operation.client(),
         };
-        let (f, value) = function_and_value(operation)?;
-        let value = value.filter(|value| !value.is_nil() && **value != initial);
-        let invoked = operation.invoked_at().ok_or_else(no_timestamps)?;
-        ops.push(RegisterOp {
-            invoked,
-            completed: operation.ended_at().map_or(OPEN, |ended| ended.max(invoked)),
-            value: value.map_or(0, |value| values.number(&value.to_string()).into()),
-            index: operation.index(),
-            process: operation.client(),
-            session: sessions.of(client),
-            key: keys.number(&operation.key().map_or("register".to_owned(), Datum::to_string)),
-            f: if f == Function::Write && value.is_none() { Function::Delete } else { f },
-            outcome: operation.outcome,
-            absent: value.is_none(),
-        });
+        op.session = sessions.of(client);
     }
+    registers.sessions = sessions.count;
 
-    let keys = keys.into_texts();
-    let values = Some(values.into_texts());
-    let mut registers = Registers { ops, keys, values, sessions: sessions.count, ..Registers::default() };
-    if recording.reading.clock_error > 0 {
-        widen_registers(&mut registers, recording.reading.bound, recording.reading.clock_error);
+    let (bound, clock_error) = history.source.bound;
+    if clock_error > 0 {
+        delay_completions(&mut registers, bound, clock_error);
     }
-    keep_overlaps(&mut registers.ops, &operations.all)?;
+    keep_overlaps(&mut registers.ops, &operations)?;
 
-    let has_exact_order = !recording.reading.tied && recording.reading.clock_error == 0;
-    let span = |(op, recorded): (&RegisterOp, &RecordedOperation<'_>)| {
+    let has_exact_order = !history.source.reading.tied && clock_error == 0;
+    let span = |(op, recorded): (&RegisterOp, &PairedOperation<'_>)| {
         let ended = match recorded.ended {
             Some(ended) if op.completed != OPEN => u64::from(ended),
             _ => OPEN,
         };
         if has_exact_order { Span { began: recorded.began.into(), ended } } else { Span::of(op) }
     };
-    let spans = registers.ops.iter().zip(&operations.all).map(span).collect();
+    let spans = registers.ops.iter().zip(&operations).map(span).collect();
     Ok((registers, spans))
 }
 
 /// Returns the function of an operation, and the value that it read or stored.
-fn function_and_value<'r>(operation: &RecordedOperation<'r>) -> Result<(Function, Option<&'r Datum>), Inconclusive> {
-    let line = operation.invocation.line;
+fn function_and_value<'r>(operation: &PairedOperation<'r>) -> Result<(Function, Option<&'r Datum>), Inconclusive> {
+    let line = operation.invocation().line();
     let name = operation.f();
-    if operation.invocation.kind != EventType::Invoke && operation.outcome != Outcome::Fail {
+    if operation.invocation().kind() != EventType::Invoke && operation.outcome != Outcome::Fail {
         return Err(unmeasurable(Reason::Order, &format!("The operation on line {line} has no start time")));
     }
 
-    match (register_function(name), name, operation.argument().items()) {
-        (Some(Function::Read), ..) => Ok((Function::Read, operation.result())),
-        (Some(Function::Write), ..) => Ok((Function::Write, Some(operation.argument()))),
-        (Some(f), ..) => Ok((f, None)),
+    match (access(operation), name, operation.argument().items()) {
+        (Some(access), ..) => Ok(access),
         (None, "cas" | "compare-and-set", Some([_, new])) => Ok((Function::Write, Some(new))),
         _ => Err(unmeasurable(Reason::NotApplicable, &format!("`{name}` on line {line} is not a register operation"))),
     }
 }
 
+/// Delays each completion by the clock error. Under the tight bound, sessions stay sequential.
+fn delay_completions(registers: &mut Registers, bound: Bound, clock_error: u64) {
+    let mut next_invocations = vec![OPEN; registers.sessions as usize];
+    for op in registers.ops.iter_mut().rev() {
+        let limit = std::mem::replace(&mut next_invocations[op.session as usize], op.invoked);
+        if op.completed != OPEN {
+            let end = op.completed.saturating_add(clock_error);
+            op.completed = if bound == Bound::Tight { end.min(limit) } else { end };
+        }
+    }
+}
+
 /// Delays completions so that operations which overlap in the recording also overlap in time.
 /// Otherwise a linearizable history could have stale reads.
-fn keep_overlaps(ops: &mut [RegisterOp], recorded: &[RecordedOperation<'_>]) -> Result<(), Inconclusive> {
+fn keep_overlaps(ops: &mut [RegisterOp], recorded: &[PairedOperation<'_>]) -> Result<(), Inconclusive> {
     let started = recorded.iter().zip(&*ops).filter(|(_, op)| op.outcome != Outcome::Fail);
     let mut starts: Vec<(u32, u64)> = started.map(|(recorded, op)| (recorded.began, op.invoked)).collect();
     starts.sort_by(Ord::cmp);

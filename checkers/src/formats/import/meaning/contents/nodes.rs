@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::log::{Cell, Cells, Log};
 use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
-use crate::checker::ignorable::is_ignorable;
 use crate::checker::read_results::is_read;
 use crate::formats::import::fields::reply::text_of;
 use crate::formats::import::fields::roles::{Role, split_unit};
 use crate::formats::import::meaning::absence::register_name;
 use crate::formats::import::meaning::edits::Edits;
 use crate::formats::import::schema::audit::is_location;
+use crate::history::ignorable::is_ignorable;
 use crate::history::recording::datum::{Datum, Text};
-use crate::history::recording::summary::OperationSummary;
+use crate::history::summary::OperationSummary;
 
 /// A field with more values than this names replicas only if its values repeat often.
 const NODES_MAX: usize = 16;
@@ -28,8 +28,11 @@ struct LateReads {
 
 impl LateReads {
     fn classify(&self, log: &Log<'_, '_>, node: &dyn Fn(usize) -> Option<Text>) -> Vec<Finality> {
-        let reads: Vec<_> =
-            self.positions.iter().map(|at| (*at, OperationSummary::of(&log.operations[*at]), node(*at))).collect();
+        let reads: Vec<_> = self
+            .positions
+            .iter()
+            .map(|at| (*at, OperationSummary::of_recorded(&log.operations[*at]), node(*at)))
+            .collect();
         let attempts = reads.iter().map(|(at, operation, node)| Attempt {
             operation,
             node: node.as_ref(),
@@ -63,8 +66,9 @@ impl Disputes {
             if is_read(entry.operation.f()) {
                 key.positions.push(at);
             } else if !is_ignorable(entry.operation) {
-                key.last_change =
-                    key.last_change.include(&OperationSummary::of(entry.operation), entry.operation.ended_at());
+                key.last_change = key
+                    .last_change
+                    .include(&OperationSummary::of_recorded(entry.operation), entry.operation.ended_at());
             }
         }
 

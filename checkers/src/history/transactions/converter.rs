@@ -1,4 +1,4 @@
-//! Converts an imported history (a *recording*) to a transaction history.
+//! Converts operations to transactions.
 //!
 //! An operation is a transaction if its value is a list of micro-operations, as in Jepsen's
 //! `[[:append 5 1] [:r 5 [1]] [:w 6 2]]`. A micro-operation has a function, a key and a value,
@@ -7,24 +7,19 @@
 //!
 //! A committed transaction is taken from its completion, and the writes of other transactions from
 //! their invocation. If operations have their own key, as in Jepsen's independent tests, each such
-//! key has a separate key space. Times are positions in the recording.
+//! key has a separate key space. Times are positions in the history.
 
 use thiserror::Error;
 
-use crate::checker::ignorable;
-use crate::checker::shape::{is_acknowledgement, is_composite};
-use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::history::event::Outcome;
+use crate::history::operation::PairedOperation;
+use crate::history::recording::Process;
 use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::{PairingError, RecordedOperation};
-use crate::history::recording::{Process, Recording};
+use crate::history::recording::pairing::PairingError;
 use crate::history::transactions::micro_operations::{
     Function, has_micro_operations, list_items, parse_micro_operation,
 };
-use crate::history::transactions::{
-    HistoryTooLarge, Key, MicroOp, TransactionHistory, TransactionHistoryBuilder, Value,
-};
-use crate::util::text;
+use crate::history::transactions::{HistoryTooLarge, Key, MicroOp, TransactionHistoryBuilder, Value};
 
 /// The reason why a recording is not a valid transaction history.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -47,88 +42,8 @@ pub enum TransactionsError {
     TooLarge(#[from] HistoryTooLarge),
 }
 
-impl TransactionHistory {
-    /// Converts a recording. Returns `None` if it contains no transactions.
-    ///
-    /// # Errors
-    /// Returns an error if the records cannot be paired, if a transaction contains anything other
-    /// than appends, writes and reads, or if the history is too large.
-    pub fn from_recording(recording: &Recording) -> Result<Option<TransactionHistory>, TransactionsError> {
-        let operations = recording.operations()?;
-        let mut converter = Converter::default();
-        let mut found = 0_u64;
-        let mut others = 0_u64;
-        for operation in &operations.all {
-            if is_transaction(operation) {
-                converter.add(operation)?;
-                found += 1;
-            } else {
-                others += 1;
-                if operation.outcome != Outcome::Fail && !ignorable::is_ignorable(operation) {
-                    let line = operation.invocation.line;
-                    let f = operation.f();
-                    converter.builder.skip(|| format!("Line {line} does not fit: `{f}` is not a transaction."));
-                }
-            }
-        }
-
-        if found == 0 {
-            return Ok(None);
-        }
-
-        let mut builder = converter.builder;
-        if recording.no_real_time {
-            builder.untimed();
-        }
-        for note in recording.notes.iter().chain(&operations.notes) {
-            builder.note(note.clone());
-        }
-        if others > 0 {
-            let others = text::counted(others, "operation");
-            builder.note(format!("Skipped {others} without micro-operations."));
-        }
-        Ok(Some(builder.finish()?))
-    }
-}
-
-/// The operations that the isolation levels understand. The name of the function does not matter.
-pub(crate) static OPERATIONS: Vocabulary =
-    Vocabulary { conflicts, ..Vocabulary::of(&[Signature::any(is_transaction)]) };
-
-/// Finds the transactions that contain anything other than reads, writes and appends of single
-/// keys.
-fn conflicts(operations: &[RecordedOperation<'_>]) -> Vec<Conflict> {
-    // Whether some write stores a collection. Only then may a read return a map or a set.
-    let writes_collections = std::cell::LazyCell::new(|| {
-        let all = operations.iter().flat_map(micro_operations).filter_map(parse_micro_operation);
-        all.into_iter().any(|(f, _, value)| matches!(f, Function::Write) && is_composite(value))
-    });
-    let conflict = |operation: &RecordedOperation<'_>| {
-        let all = micro_operations(operation);
-        let has_results = operation.result().is_none_or(|result| list_items(result).len() == all.len());
-        if !has_results && !is_acknowledgement(operation.value(), operation) {
-            return Some("the model expects the micro-operations with their results");
-        }
-        if all.len() < list_items(operation.argument()).len() {
-            return Some("the transaction was invoked with more micro-operations");
-        }
-        all.iter().find_map(|micro| match parse_micro_operation(micro) {
-            None => Some("the model only knows the micro-operations `r`, `w` and `append`, each with one key"),
-            Some((Function::Read, ..)) if !has_results => Some("the results of its reads are missing"),
-            Some((Function::Read, _, Datum::Map(_) | Datum::Set(_))) if !*writes_collections => {
-                Some("the model expects each read to return one value or a list")
-            }
-            Some((Function::Write, _, Datum::Nil)) if operation.outcome != Outcome::Fail => {
-                Some("the model cannot check a write of nil")
-            }
-            Some(_) => None,
-        })
-    };
-    operations.iter().enumerate().filter_map(|(at, operation)| Some((at, conflict(operation)?))).collect()
-}
-
 /// Returns the micro-operations of the result, or those of the invocation if the result has none.
-fn micro_operations<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
+pub(crate) fn micro_operations<'r>(operation: &PairedOperation<'r>) -> &'r [Datum] {
     match list_items(operation.value()) {
         [] => list_items(operation.argument()),
         all => all,
@@ -136,7 +51,7 @@ fn micro_operations<'r>(operation: &RecordedOperation<'r>) -> &'r [Datum] {
 }
 
 /// Whether the operation is a transaction, even if some of its micro-operations are unknown.
-pub(crate) fn is_transaction(operation: &RecordedOperation<'_>) -> bool {
+pub(crate) fn is_transaction(operation: &PairedOperation<'_>) -> bool {
     let is_named = |value: &Datum| operation.f() == "txn" && value.untagged().as_list().is_some();
     [operation.argument(), operation.value()].into_iter().any(|value| is_named(value) || has_micro_operations(value))
 }
@@ -156,19 +71,22 @@ pub(crate) struct Converter {
 
 impl Converter {
     /// Adds one recorded operation to the history as a transaction.
-    pub(crate) fn add(&mut self, operation: &RecordedOperation<'_>) -> Result<(), TransactionsError> {
+    pub(crate) fn add(&mut self, operation: &PairedOperation<'_>) -> Result<(), TransactionsError> {
         let began = u64::from(operation.began);
         match operation.process() {
             Process::Unnamed => self.builder.begin_unnamed(operation.index(), began),
-            _ => self.builder.begin(operation.index(), operation.client(), began),
+            process => {
+                self.builder.begin(operation.index(), operation.client(), began);
+                self.builder.name_process(process);
+            }
         }
-        let version = operation.completion.and_then(|record| record.version).or(operation.invocation.version);
+        let version = operation.completion().and_then(|record| record.version()).or(operation.invocation().version());
         if let Some(version) = version {
             self.builder.version(version);
         }
 
         let is_ok = operation.outcome == Outcome::Ok;
-        let line = operation.completion.unwrap_or(operation.invocation).line;
+        let line = operation.completion().unwrap_or(operation.invocation()).line();
         let has_results = is_ok && !list_items(operation.value()).is_empty();
         for micro in micro_operations(operation) {
             let Some((f, key, value)) = parse_micro_operation(micro) else {

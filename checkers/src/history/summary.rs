@@ -1,30 +1,30 @@
 //! The facts about an operation that a model needs after it has parsed the operation's values.
 //!
-//! A summary does not borrow from the records, so a caller can free each record once it is parsed.
+//! A summary does not borrow from the history, so a caller can free each value once it is parsed.
 
-use super::Process;
-use super::pairing::RecordedOperation;
+use super::operation::PairedOperation;
+use super::recording::{Process, RecordedOperation};
 use crate::history::event::{OpIndex, Outcome};
 use crate::util::text::format_seconds;
 
-/// A [`RecordedOperation`] without its function, key and values.
+/// A [`PairedOperation`] without its function, key and values.
 #[derive(Clone, Debug)]
 pub(crate) struct OperationSummary {
     pub(crate) process: Process,
     /// The index of the invocation.
     pub(crate) index: OpIndex,
-    /// See [`RecordedOperation::invoked_at`].
+    /// See [`PairedOperation::invoked_at`].
     pub(crate) invoked_at: Option<u64>,
-    /// See [`RecordedOperation::began`].
+    /// See [`PairedOperation::began`].
     pub(crate) began: u32,
-    /// See [`RecordedOperation::ended`].
+    /// See [`PairedOperation::ended`].
     pub(crate) ended: Option<u32>,
     pub(crate) outcome: Outcome,
 }
 
 impl OperationSummary {
     #[inline]
-    pub(crate) fn of(operation: &RecordedOperation<'_>) -> OperationSummary {
+    pub(crate) fn of(operation: &PairedOperation<'_>) -> OperationSummary {
         OperationSummary {
             process: operation.process().clone(),
             index: operation.index(),
@@ -32,6 +32,19 @@ impl OperationSummary {
             began: operation.began,
             ended: operation.ended,
             outcome: operation.outcome,
+        }
+    }
+
+    pub(crate) fn of_recorded(operation: &RecordedOperation<'_>) -> OperationSummary {
+        let RecordedOperation { began, ended, outcome, .. } = *operation;
+        let process = operation.process().clone();
+        OperationSummary {
+            process,
+            index: operation.index(),
+            invoked_at: operation.invoked_at(),
+            began,
+            ended,
+            outcome,
         }
     }
 
