@@ -86,8 +86,9 @@ pub(crate) fn widened_run(run: &Case, bound: Bound, clock_error: u64) -> Case {
     let mut history: RunHistory = run.history.clone();
     let mut next_invocations = BTreeMap::new();
     for operation in history.operations.iter_mut().rev() {
-        let next = next_invocations.insert(operation.process, operation.invoked).filter(|_| bound == Bound::Tight);
-        let delayed = |completed: u64| completed.saturating_add(clock_error).min(next.unwrap_or(u64::MAX));
+        let next = next_invocations.insert(operation.process, operation.invoked);
+        let limit = if bound == Bound::Tight { next.unwrap_or(u64::MAX) } else { u64::MAX };
+        let delayed = |completed: u64| completed.saturating_add(clock_error).min(limit);
         operation.completed = operation.completed.map(delayed);
     }
     let final_state = run.final_state.clone();

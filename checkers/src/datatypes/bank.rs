@@ -25,7 +25,7 @@ use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
 use crate::util::text::{capitalized, counted};
 use crate::verdict::options::DataOptions;
-use crate::verdict::reason::Reason;
+use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
 
 /// The `bank` model.
@@ -178,7 +178,7 @@ pub(crate) fn are_named_balances(value: &Datum) -> bool {
 fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, options: &DataOptions) -> Verdict {
     let reads = match parse_reads(operations) {
         Ok(reads) => reads,
-        Err(reason) => return verdict.unknown(Reason::Malformed, reason),
+        Err(why) => return verdict.inconclusive(why),
     };
     let Some((first, accounts)) = reads.first() else {
         return verdict.unknown(Reason::NothingToJudge, "No read of the accounts succeeded.");
@@ -293,7 +293,7 @@ fn record_kinds(first: usize, counts: [u64; 4], verdict: &mut Verdict) {
 /// Returns the successful reads with their balances. The error describes a malformed read.
 pub(super) fn parse_reads<'o, 'r>(
     operations: &'o [PairedOperation<'r>],
-) -> Result<Vec<(&'o PairedOperation<'r>, Balances<'o>)>, String> {
+) -> Result<Vec<(&'o PairedOperation<'r>, Balances<'o>)>, Inconclusive> {
     let ok_reads = operations.iter().filter(|operation| is_read(operation.f()) && operation.is_ok());
     let mut reads: Vec<(&PairedOperation<'_>, Balances<'_>)> = Vec::new();
     for read in ok_reads {
@@ -311,14 +311,14 @@ pub(super) fn parse_reads<'o, 'r>(
                 capitalized(&per_key::operation_label(read)),
                 read.value()
             );
-            return Err(reason);
+            return Err(Inconclusive::new(Reason::Malformed, reason));
         };
         if let Some((account, balance)) =
             balances.iter().find(|(_, balance)| !balance.is_nil() && number(balance).is_none())
         {
             let who = capitalized(&per_key::operation_label(read));
             let reason = format!("{who} read {balance} for account {account}, which is not an integer.");
-            return Err(reason);
+            return Err(Inconclusive::new(Reason::Malformed, reason));
         }
         reads.push((read, balances));
     }

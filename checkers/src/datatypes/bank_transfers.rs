@@ -14,7 +14,7 @@ use crate::history::event::Outcome;
 use crate::history::operation::PairedOperation;
 use crate::history::recording::datum::Datum;
 use crate::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
+use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
 
 /// The `bank-transfers` model. Users must name it, because snapshot isolation allows stale reads.
@@ -109,17 +109,18 @@ fn parse_transfer(value: &Datum) -> Option<([&Datum; 2], i64)> {
     Some((parties(value)?, number(amount)?.try_into().ok()?))
 }
 
-/// Returns the accounts that transfers name. The error describes a malformed transfer.
-fn accounts<'h>(transfers: &[&PairedOperation<'_>]) -> Result<BTreeMap<String, Account<'h>>, String> {
+/// Returns the accounts that transfers name.
+fn accounts<'h>(transfers: &[&PairedOperation<'_>]) -> Result<BTreeMap<String, Account<'h>>, Inconclusive> {
     let mut accounts: BTreeMap<String, Account<'h>> = BTreeMap::new();
     for transfer in transfers {
         let parsed = parse_transfer(transfer.value()).or_else(|| parse_transfer(transfer.argument()));
         let Some(([from, to], amount)) = parsed else {
-            return Err(format!(
+            let message = format!(
                 "{} transferred {}, but the model expects a transfer such as {{:from 0, :to 1, :amount 5}} or [0 1 5].",
                 capitalized(&per_key::operation_label(transfer)),
                 transfer.argument()
-            ));
+            );
+            return Err(Inconclusive::new(Reason::Malformed, message));
         };
         accounts.entry(account_name(from)).or_default().add(transfer, -i128::from(amount));
         accounts.entry(account_name(to)).or_default().add(transfer, amount.into());
@@ -136,9 +137,13 @@ fn check_bank(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdi
         .iter()
         .filter(|operation| operation.f() == "transfer" && operation.outcome != Outcome::Fail)
         .collect();
-    let (reads, mut accounts) = match parse_reads(operations).and_then(|reads| Ok((reads, accounts(&transfers)?))) {
-        Ok(parsed) => parsed,
-        Err(reason) => return verdict.unknown(Reason::Malformed, reason),
+    let reads = match parse_reads(operations) {
+        Ok(reads) => reads,
+        Err(why) => return verdict.inconclusive(why),
+    };
+    let mut accounts = match accounts(&transfers) {
+        Ok(accounts) => accounts,
+        Err(why) => return verdict.inconclusive(why),
     };
 
     for (read, balances) in &reads {

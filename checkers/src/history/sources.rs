@@ -84,7 +84,7 @@ impl<'r> History<'r> {
                 key: Some(&Datum::Symbol(names.get(&operation.key))),
                 node: operation.node.as_deref(),
             };
-            let value = operation.value.filter(|_| kind == EventType::Ok || !operation.f.is_read());
+            let value = if kind == EventType::Ok || !operation.f.is_read() { operation.value } else { None };
             let position = events.push(&event, Cow::Owned(value.map_or(Datum::Nil, Datum::unsigned)));
             let pair = &mut pairs[number as usize / 2];
             if kind == EventType::Invoke { *pair = Pair::begun(position) } else { pair.complete(position, kind) }

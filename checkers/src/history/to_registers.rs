@@ -34,7 +34,7 @@ impl Registers {
                 && first_zeros.as_ref().is_some_and(|zeros| {
                     value == Some(&Datum::Int(0)) && operation.ended < Some(zeros[key_slot(operation)])
                 });
-            (f, value.filter(|_| !reads_initial_zero))
+            (f, if reads_initial_zero { None } else { value })
         }))
     }
 

@@ -54,7 +54,7 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
-    let format = history.source.format.filter(|_| !history.source.reading.is_textual);
+    let format = if history.source.reading.is_textual { None } else { history.source.format };
     let requirements = Requirements::new(format, context.options);
     per_key::check_each_key(CHECKER.name, history, |operations, verdict| {
         check_history(&SetHistory::of(operations.iter(), context.is_run()), verdict, requirements)

@@ -95,7 +95,7 @@ impl Refusal {
 
 /// Whether the record has a condition or a refusal that a plain compare-and-set register lacks.
 pub(crate) fn is_conditional(record: &Record) -> bool {
-    let error = record.error.as_deref().filter(|_| record.kind == EventType::Fail);
+    let error = if record.kind == EventType::Fail { record.error.as_deref() } else { None };
     Condition::attached(record.details.as_deref()).is_some()
         || error.is_some_and(|error| Refusal::stated(&record.f, error).is_some())
 }
