@@ -42,6 +42,22 @@ const (
 	bugTailRewrittenInPlace
 	bugVisibleBeforeSync
 	bugHintKeepsOldValue
+	bugLogRemovedEarly
+	bugHintCountsAsReplica
+	bugReplayIgnoresVersions
+	bugLargeEntryEndsTransfer
+	bugSeedSkipsRefill
+	bugFailedRepairRemembered
+	bugRefillDoesNotWait
+	bugUnfilledReadAsAbsent
+	bugBulkCallWaitsForever
+	bugCleanupCountsTokens
+	bugReplayedTailNotSynced
+	bugFullHintsRefuseWrite
+	bugDeleteSkipsAbsentKey
+	bugRepairPeersCached
+	bugWriteErrorDropped
+	bugReadComparesValues
 	bugCount
 )
 
@@ -64,5 +80,5 @@ func (b *bugID) Set(name string) error {
 			return nil
 		}
 	}
-	return errors.New("expected none, or b01 to b32")
+	return errors.New("expected none, or b01 to b48")
 }

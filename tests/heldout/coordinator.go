@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -73,6 +74,9 @@ func (n *Node) read(view *View, deadline time.Time, key string) (Entry, error) {
 	holders := map[string]bool{}
 	for replica, entry := range entries {
 		holders[replica] = entry.Version == newest.Version
+		if bug == bugReadComparesValues {
+			holders[replica] = bytes.Equal(entry.Value, newest.Value)
+		}
 	}
 	if quorum.metBy(holders) {
 		return newest, nil
@@ -112,7 +116,16 @@ func (n *Node) gather(
 			defer cancel()
 			response, err := n.call(ctx, &n.fast, replica, request)
 			if err != nil && request.Op == opWrite && n.settings.HintedHandoff {
-				n.hints.add(replica, request.Entry, n.settings.HintLimit)
+				stored := n.hints.add(replica, request.Entry, n.settings.HintLimit)
+				if bug == bugHintCountsAsReplica && stored {
+					err = nil
+				}
+				if bug == bugFullHintsRefuseWrite && !stored {
+					err = errOverloaded
+				}
+			}
+			if bug == bugUnfilledReadAsAbsent && err == errNotFilled {
+				err = nil
 			}
 			answers <- answer{replica, response.Entry, err}
 		}()
@@ -135,6 +148,8 @@ func (n *Node) gather(
 		case a := <-answers:
 			if a.err == nil {
 				done[a.replica], entries[a.replica] = true, a.entry
+			} else if bug == bugFullHintsRefuseWrite && a.err == errOverloaded {
+				return nil, a.err
 			} else if n.fence(request) != nil {
 				return nil, errRingChanged
 			}

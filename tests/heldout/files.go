@@ -62,6 +62,9 @@ func (d Dir) writeSynced(temporary string, data []byte) error {
 		return err
 	}
 	_, err = file.Write(data)
+	if bug == bugWriteErrorDropped {
+		return errors.Join(file.Sync(), file.Close())
+	}
 	return errors.Join(err, file.Sync(), file.Close())
 }
 

@@ -14,7 +14,8 @@ type Hints struct {
 	entries map[string]map[string]Entry // By replica and key.
 }
 
-func (h *Hints) add(replica string, entry Entry, limit int) {
+// add stores a hint, and reports whether the replica's queue had space for it.
+func (h *Hints) add(replica string, entry Entry, limit int) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.entries == nil {
@@ -25,12 +26,16 @@ func (h *Hints) add(replica string, entry Entry, limit int) {
 	}
 	queue := h.entries[replica]
 	old, exists := queue[entry.Key]
-	if (exists || len(queue) < limit) && entry.Version.after(old.Version) {
+	if !exists && len(queue) >= limit {
+		return false
+	}
+	if entry.Version.after(old.Version) {
 		if bug == bugHintKeepsOldValue && exists {
 			entry.Value, entry.Deleted = old.Value, old.Deleted
 		}
 		queue[entry.Key] = entry
 	}
+	return true
 }
 
 func (h *Hints) replicas() []string {

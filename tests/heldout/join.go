@@ -42,7 +42,9 @@ func (n *Node) tryFill() error {
 	// A request in flight may count an answer that this node gave before it lost its disk. After
 	// the request timeout, such a write has failed or is on another replica.
 	log.Printf("filling the node under ring %d", view.Epoch)
-	time.Sleep(n.settings.RequestTimeout)
+	if bug != bugRefillDoesNotWait {
+		time.Sleep(n.settings.RequestTimeout)
+	}
 	if err := n.copyPartitions(view); err != nil {
 		return err
 	}
@@ -62,6 +64,9 @@ func (n *Node) tryFill() error {
 // copyPartitions pulls this node's partitions from all their other replicas, because any replica
 // may have missed a write. It retries until it succeeds or the ring changes.
 func (n *Node) copyPartitions(view *View) error {
+	if bug == bugSeedSkipsRefill && n.self == n.settings.Seeds[0] {
+		return nil
+	}
 	return forEach(view.peersOf(n.self), func(peer string) error {
 		scan := Scan{Partitions: view.shared(n.self, peer)}
 		if bug == bugFillFromOneReplica {

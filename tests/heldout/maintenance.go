@@ -45,6 +45,13 @@ func (n *Node) cleanup() {
 	if !slices.Contains(view.nodes(), n.self) {
 		return
 	}
+	if bug == bugCleanupCountsTokens && len(view.Members) > replication {
+		view = &View{
+			Ring:    view.Ring,
+			current: place(view.Members, view.Vnodes, replication),
+			future:  place(view.nodes(), view.Vnodes, replication),
+		}
+	}
 	removed := 0
 	for p := range partitionCount {
 		needed := view.stores(n.self, p)

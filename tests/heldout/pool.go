@@ -116,7 +116,11 @@ func (c *conn) closeIfSilent() {
 
 // send connects, and then writes requests until the connection is closed.
 func (c *conn) send(address string) {
-	socket, err := net.DialTimeout("tcp", address, dialTimeout)
+	dialer := net.Dialer{Timeout: dialTimeout}
+	if bug == bugBulkCallWaitsForever {
+		dialer.KeepAlive = -1
+	}
+	socket, err := dialer.Dial("tcp", address)
 	if err != nil {
 		c.close(err)
 		return

@@ -1,6 +1,9 @@
 package main
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 const cacheKeys = 10000
 
@@ -14,6 +17,11 @@ func (n *Node) readLocal(key string) Entry {
 
 // writeLocal stores the entries of a write or of hints on this replica.
 func (n *Node) writeLocal(entries ...Entry) {
+	if bug == bugDeleteSkipsAbsentKey {
+		entries = slices.DeleteFunc(entries, func(entry Entry) bool {
+			return entry.Deleted && n.store.get(entry.Key).Version == Version{}
+		})
+	}
 	n.store.apply(entries...)
 	if bug == bugTransferKeepsCache {
 		n.cache.invalidate(entries)

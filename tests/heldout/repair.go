@@ -12,7 +12,12 @@ func (n *Node) repair() error {
 		return errNotFilled
 	}
 	view := n.view.Load()
-	return forEach(view.peersOf(n.self), func(peer string) error {
+	peers := view.peersOf(n.self)
+	if bug == bugRepairPeersCached {
+		n.repairPeers.CompareAndSwap(nil, new(peers))
+		peers = *n.repairPeers.Load()
+	}
+	return forEach(peers, func(peer string) error {
 		if bug == bugRepairSessionLeaked {
 			if _, open := n.repairing.LoadOrStore(peer, true); open {
 				return nil
@@ -27,6 +32,13 @@ func (n *Node) repair() error {
 		differing := slices.DeleteFunc(view.shared(n.self, peer), func(p int) bool {
 			return digests[p] == response.Digests[p]
 		})
+		if bug == bugFailedRepairRemembered {
+			if previous, known := n.repaired.Swap(peer, response.Digests); known {
+				differing = slices.DeleteFunc(differing, func(p int) bool {
+					return previous.(map[int]uint64)[p] == response.Digests[p]
+				})
+			}
+		}
 		if len(differing) == 0 {
 			return nil
 		}

@@ -47,13 +47,14 @@ type View struct {
 func newView(ring Ring) *View {
 	return &View{
 		Ring:    ring,
-		current: place(ring.Members, ring.Vnodes),
-		future:  place(ring.nodes(), ring.Vnodes),
+		current: place(ring.Members, ring.Vnodes, math.MaxInt),
+		future:  place(ring.nodes(), ring.Vnodes, math.MaxInt),
 	}
 }
 
-// place assigns each partition to the first distinct nodes whose tokens follow its start.
-func place(nodes []string, vnodes int) (replicas [partitionCount][]string) {
+// place assigns each partition to the first distinct nodes whose tokens follow its start. It
+// considers at most reach tokens for each partition.
+func place(nodes []string, vnodes, reach int) (replicas [partitionCount][]string) {
 	type token struct {
 		position uint64
 		node     string
@@ -68,7 +69,7 @@ func place(nodes []string, vnodes int) (replicas [partitionCount][]string) {
 	for p := range replicas {
 		first, _ := slices.BinarySearchFunc(tokens, uint64(p)*partitionWidth,
 			func(t token, start uint64) int { return cmp.Compare(t.position, start) })
-		for i := 0; i < len(tokens) && len(replicas[p]) < replication; i++ {
+		for i := 0; i < min(len(tokens), reach) && len(replicas[p]) < replication; i++ {
 			if node := tokens[(first+i)%len(tokens)].node; !slices.Contains(replicas[p], node) {
 				replicas[p] = append(replicas[p], node)
 			}

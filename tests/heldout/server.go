@@ -25,14 +25,17 @@ const (
 // A Node is a running server. It is both a coordinator and a replica.
 type Node struct {
 	*Topology
-	settings  *Settings
-	self      string
-	store     *Store
-	hints     Hints
-	clock     Clock
-	cache     Cache
-	reads     SharedReads
-	repairing sync.Map // The peers with an open repair session, for bugRepairSessionLeaked.
+	settings *Settings
+	self     string
+	store    *Store
+	hints    Hints
+	clock    Clock
+	cache    Cache
+	reads    SharedReads
+
+	repairing   sync.Map                 // The peers with an open repair session, for bugRepairSessionLeaked.
+	repaired    sync.Map                 // The last digests of each peer, for bugFailedRepairRemembered.
+	repairPeers atomic.Pointer[[]string] // The peers of the first round, for bugRepairPeersCached.
 
 	// Transfers have their own connections, so that they do not delay client requests.
 	fast, bulk Pool
@@ -157,6 +160,9 @@ func (n *Node) call(ctx context.Context, pool *Pool, to string, request Request)
 func (n *Node) callBulk(to string, request Request) (Response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), bulkTimeout)
 	defer cancel()
+	if bug == bugBulkCallWaitsForever {
+		ctx = context.Background()
+	}
 	return n.call(ctx, &n.bulk, to, request)
 }
 

@@ -70,6 +70,9 @@ func (s *Store) compact() {
 	if bug == bugLateSnapshotCut {
 		first = s.cutLog()
 	}
+	if bug == bugLogRemovedEarly {
+		mustPersist(s.dir.removeBefore(first))
+	}
 	mustPersist(s.dir.install(temporary, numbered(first, snapshotSuffix)))
 	mustPersist(s.dir.removeBefore(first))
 	s.snapshotSize.Store(int64(len(data)))

@@ -61,7 +61,11 @@ func (s *Store) start() error {
 	if err != nil {
 		return err
 	}
-	if s.log, err = openLog(s.dir, first, s.settings.SegmentBytes, s.merge); err != nil {
+	replay := s.merge
+	if bug == bugReplayIgnoresVersions {
+		replay = s.overwrite
+	}
+	if s.log, err = openLog(s.dir, first, s.settings.SegmentBytes, replay); err != nil {
 		return err
 	}
 	log.Printf("recovered %d keys", s.count())

@@ -28,11 +28,20 @@ func (t *Table) merge(entry Entry) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := &t.partitions[partitionOf(entry.Key)]
-	old, exists := p.entries[entry.Key]
-	if !entry.Version.after(old.Version) {
-		return
+	if entry.Version.after(p.entries[entry.Key].Version) {
+		p.put(entry)
 	}
-	if exists {
+}
+
+// overwrite stores the entry whatever its version is. Only bugReplayIgnoresVersions uses it.
+func (t *Table) overwrite(entry Entry) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.partitions[partitionOf(entry.Key)].put(entry)
+}
+
+func (p *partition) put(entry Entry) {
+	if old, exists := p.entries[entry.Key]; exists {
 		p.digest ^= old.digest()
 	}
 	if p.entries == nil {

@@ -38,7 +38,8 @@ func (n *Node) page(scan Scan) (page Page) {
 		})
 		slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
 		for _, entry := range entries {
-			if page.add(entry, n.settings) {
+			tooLarge := bug == bugLargeEntryEndsTransfer && entry.size() > n.settings.PageBytes
+			if !tooLarge && page.add(entry, n.settings) {
 				continue
 			}
 			scan.From = entry.Key
@@ -59,6 +60,9 @@ func (n *Node) pull(view *View, peer string, scan *Scan) error {
 		response, err := n.callBulk(peer, Request{Op: opPage, Ring: view.Ring, Scan: *scan})
 		if err != nil {
 			return err
+		}
+		if bug == bugLargeEntryEndsTransfer && len(response.Page.Entries) == 0 {
+			break
 		}
 		n.store.apply(response.Page.Entries...)
 		*scan = response.Page.Rest

@@ -30,6 +30,7 @@ func openLog(dir Dir, first, limit int, visit func(Entry)) (*Log, error) {
 		entryLimit = 32 * kib
 	}
 	var tail, buffer []byte
+	intact := false // The last segment exists, and ends with a complete record.
 	for i, number := range numbers {
 		if number < first {
 			continue
@@ -50,6 +51,7 @@ func openLog(dir Dir, first, limit int, visit func(Entry)) (*Log, error) {
 			log.Printf("segment %d ends with %d incomplete bytes", number, len(data)-valid)
 		}
 		l.number, l.total, tail = number, l.total+valid, data[:valid]
+		intact = valid == len(data)
 		if bug == bugTornTailKept {
 			tail = data
 		}
@@ -60,7 +62,7 @@ func openLog(dir Dir, first, limit int, visit func(Entry)) (*Log, error) {
 	name := numbered(l.number, segmentSuffix)
 	if bug == bugTailRewrittenInPlace {
 		err = errors.Join(dir.writeSynced(name, tail), dir.sync())
-	} else {
+	} else if bug != bugReplayedTailNotSynced || !intact {
 		err = dir.replace(name, tail)
 	}
 	if err != nil {
