@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use rand::{Rng, RngExt};
 
-/// The settings of the store. It has no connections, and its disks cannot fail.
+/// The settings of the store. It has no connections, and its disks cannot fail or fill up.
 const SWARM: &str = "parameters: {snapshot_every: 100000, hints: true}
 swarm:
   parameters: {snapshot_every: [50], hints: [false]}
   value_bytes: 1024
-  without: [lost-replies, connection-reset, failing-disk]";
+  without: [lost-replies, connection-reset, failing-disk, full-disk]";
 /// The commands of a store that needs an operator.
 const MAINTENANCE: &str =
     "faults: {repair: {inject: [unused], purpose: repair}, flush: {inject: [unused], purpose: maintenance}}";

@@ -33,6 +33,8 @@ const COMMANDS_FROM_MS: u64 = 2_000;
 const COMMANDS_MAX: usize = 2;
 /// The delay of each sync while the commands run. It gives writes the time to meet a command in the middle of its work.
 const SYNC_MS: u64 = 150;
+/// The time for which a power cut first blocks the syncs. It gives reads the time to find a write that is not durable.
+const HOLD_MS: u64 = 300;
 /// The number of faults that one restart can need.
 const ADDED_MAX: usize = 3 + COMMANDS_MAX;
 
@@ -49,6 +51,7 @@ pub(crate) fn add_bare_quorums(plan: &mut Plan, campaign: &Campaign) {
 
     let mut members = Members::at_start(campaign.nodes(), plan.spares);
     let mut added: Vec<PlannedFault> = Vec::new();
+    let mut restarts = Vec::new();
     for (position, restart) in plan.faults.iter().enumerate() {
         members.change(restart);
         let Some(node) = restarted_node(&restart.fault) else { continue };
@@ -59,6 +62,7 @@ pub(crate) fn add_bare_quorums(plan: &mut Plan, campaign: &Campaign) {
             continue;
         }
 
+        restarts.push(position);
         peers.shuffle(&mut stream(plan.seed, "bare-quorum", position as u64));
         let lagging = peers.split_off(peers.len() - minority);
         let from_ms = restart.at_ms - OUTAGE_MS;
@@ -78,6 +82,11 @@ pub(crate) fn add_bare_quorums(plan: &mut Plan, campaign: &Campaign) {
             command.set_processes(&peers);
             let at_ms = from_ms + COMMANDS_FROM_MS + 2 * turn * FAULT_MIN_MS;
             added.push(PlannedFault::new(id(&format!("command{}", turn + 1)), at_ms, FAULT_MIN_MS, command));
+        }
+    }
+    for position in restarts {
+        if let Fault::PowerCut { hold_ms, .. } = &mut plan.faults[position].fault {
+            *hold_ms = HOLD_MS;
         }
     }
     plan.faults.append(&mut added);

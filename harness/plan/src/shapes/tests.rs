@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use hearsay_faults::Endpoint;
 use hearsay_workloads::{Expectation, Setting};
 
 use crate::campaign::overrides::{Override, OverrideError};
-use crate::{Plan, SwarmMode, campaign, make_plan, plain_seed, plan_run};
+use crate::{Plan, PlannedFault, SwarmMode, campaign, make_plan, plain_seed, plan_run};
 
 const SUBJECT: &str = "\
 subject: mine
@@ -246,11 +247,14 @@ fn after_a_bare_quorum_only_the_restarted_node_has_seen_the_latest_writes() {
 fn bare_quorums_and_extra_faults_can_be_pinned_and_ruled_out() {
     let has_bare_quorum = |plan: &Plan| plan.faults.iter().any(|planned| planned.id.ends_with("-after"));
     for plan in plans("", &["rate=1", "bare_quorums=true", "extra_faults=connections"], 3) {
-        assert!(has_bare_quorum(&plan) && has_fault(&plan, "connection-reset"));
+        assert!(has_bare_quorum(&plan));
+        let resets = plan.faults.iter().filter(|planned| planned.fault.kind() == "connection-reset");
+        let hits_clients = |planned: &PlannedFault| planned.fault.pairs().unwrap().pairs[0].1 == Endpoint::Clients;
+        assert_eq!(BTreeSet::from_iter(resets.map(hits_clients)), [false, true].into());
     }
     assert!(!plans("", &["rate=1", "bare_quorums=false"], 10).iter().any(has_bare_quorum));
     for plan in plans("swarm: {without: [bare_quorums, dying-disks]}", &["rate=1"], 10) {
-        assert!(!has_bare_quorum(&plan) && !has_fault(&plan, "failing-disk"));
+        assert!(!has_bare_quorum(&plan) && !has_fault(&plan, "failing-disk") && !has_fault(&plan, "full-disk"));
     }
 
     for (settings, expected) in [

@@ -20,7 +20,7 @@ pub(crate) const INTERRUPTIONS: &str = "interruptions";
 /// The name that rules out the crashes around a restart.
 pub(crate) const BARE_QUORUMS: &str = "bare_quorums";
 /// The kinds of faults that a pattern can have.
-const PATTERN_KINDS: [&str; 10] = [
+const PATTERN_KINDS: [&str; 11] = [
     "partition",
     "pause",
     "crash",
@@ -31,6 +31,7 @@ const PATTERN_KINDS: [&str; 10] = [
     "connection-reset",
     "slow-disk",
     "failing-disk",
+    "full-disk",
 ];
 const NAMES: Shape = Shape::List(&Shape::Text("name"));
 

@@ -66,7 +66,7 @@ impl Faults {
 
         let pattern = shape.pattern.unwrap_or(FaultPattern::Mixed);
         let mut faults = pattern.faults(subject, workload, needs, shape.focus);
-        shape.extra_faults.unwrap_or(ExtraFaults::None).add_to(&mut faults);
+        shape.extra_faults.unwrap_or(ExtraFaults::None).add_to(&mut faults, subject);
         if shape.has_bare_quorums {
             faults.add_bare_quorums(subject, shape);
         }
@@ -117,11 +117,15 @@ impl Faults {
         self.names().any(|name| name == kind)
     }
 
-    /// Adds the restarts that have room for a bare quorum. A failing disk gets that room too.
+    /// Adds the restarts that have room for a bare quorum. A failing or full disk gets that room too.
     fn add_bare_quorums(&mut self, subject: &Subject, shape: &CampaignShape) {
         let quiet = format!("quiet: {BARE_QUORUM_QUIET_MS}ms, weight: 0");
         let mut restarts = vec![("crash", "[200ms, 600ms]"), ("power-cut", "[200ms, 600ms]")];
-        restarts.extend(self.has("failing-disk").then_some(("failing-disk", "[1s, 2s]")));
+        for kind in ["failing-disk", "full-disk"] {
+            if self.has(kind) {
+                restarts.push((kind, "[1s, 2s]"));
+            }
+        }
         for (kind, length) in restarts.into_iter().filter(|(kind, _)| !shape.rules_out(kind)) {
             self.add(kind, format!("nodes: one, for: {length}, {quiet}"));
             self.seconds += 12;

@@ -86,8 +86,7 @@ impl FaultPattern {
             }
             FaultPattern::UnreliableLinks => {
                 faults.add("links", format!("{MILDLY_LOSSY_LINKS}, at_least: 2"));
-                faults.add("lost-replies", "for: [2s, 5s], at_least: 2");
-                faults.add("connection-reset", "for: [1s, 3s]");
+                add_connection_faults(&mut faults, subject, "for: [2s, 4s]");
                 faults.add("crash", "nodes: one, for: [1s, 3s], weight: 0");
                 faults.add("partition", PARTITION);
             }
@@ -96,6 +95,7 @@ impl FaultPattern {
                 faults.add("slow-disk", format!("{one_node}, sync: [1s, 4s], for: [2s, 4s], at_least: 2, weight: 0"));
                 faults.add("slow-disk", "nodes: all, sync: [20ms, 200ms], for: [3s, 6s]");
                 faults.add("failing-disk", format!("{one_node}, for: [1s, 3s], at_least: 2, weight: 0"));
+                faults.add("full-disk", format!("{one_node}, for: [1s, 3s], weight: 0"));
                 faults.add("power-cut", POWER_CUTS);
                 faults.add("partition", PARTITION);
             }
@@ -138,20 +138,30 @@ impl ExtraFaults {
         pattern == source || shape.rules_out(&source.to_string())
     }
 
-    pub(super) fn add_to(self, faults: &mut Faults) {
+    pub(super) fn add_to(self, faults: &mut Faults, subject: &Subject) {
         match self {
             ExtraFaults::None => {}
             ExtraFaults::Connections => {
-                faults.add("lost-replies", "for: [2s, 4s], weight: 0");
-                faults.add("connection-reset", "for: [2s, 4s], at_least: 2, weight: 0");
+                add_connection_faults(faults, subject, "for: [2s, 3s], weight: 0");
                 faults.seconds += 10;
             }
             ExtraFaults::Disks => {
                 faults.add("slow-disk", "nodes: all, sync: [20ms, 200ms], for: [3s, 5s], weight: 0");
                 faults.add("failing-disk", "nodes: one, for: [1s, 2s], weight: 0");
+                faults.add("full-disk", "nodes: one, for: [1s, 2s], weight: 0");
                 faults.add("power-cut", "nodes: all, for: [100ms, 600ms], weight: 0");
-                faults.seconds += 8;
+                faults.seconds += 10;
             }
+        }
+    }
+}
+
+/// Adds faults on the connections of the clients, and on those between the nodes.
+fn add_connection_faults(faults: &mut Faults, subject: &Subject, timing: &str) {
+    for kind in ["lost-replies", "connection-reset"] {
+        faults.add(kind, timing);
+        if subject.nodes > 1 {
+            faults.add(kind, format!("from: all, {timing}"));
         }
     }
 }
