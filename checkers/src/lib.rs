@@ -139,6 +139,7 @@ pub use selection::vocabularies::{declares_its_functions, have_same_functions};
 pub use util::suggest::nearest;
 pub use verdict::budget::{Budget, Stop, StopFn};
 pub use verdict::edge::Edge;
+pub use verdict::observer::{CheckEvent, Observer};
 pub use verdict::options::{AvailabilityBounds, CheckOptions, DataOptions, GossipBounds};
 pub use verdict::reason::Reason;
 pub use verdict::witness::Linearization;

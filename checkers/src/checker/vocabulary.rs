@@ -100,18 +100,26 @@ impl Vocabulary {
     }
 
     /// Returns the operations that do not fit, in their original order.
-    pub(crate) fn mismatches<'h>(&self, history: &'h History<'_>) -> Vec<Mismatch<'h>> {
+    pub(crate) fn mismatches<'h>(&'static self, history: &'h History<'_>) -> Vec<Mismatch<'h>> {
         Mismatch::all(history, &self.problems(history))
     }
 
     /// Returns the number and the problem of each operation that does not fit, in their original order.
-    pub(crate) fn problems(&self, history: &History<'_>) -> Vec<(u32, Problem)> {
+    pub(crate) fn problems(&'static self, history: &History<'_>) -> Vec<(u32, Problem)> {
+        let address = std::ptr::from_ref(self).addr();
+        if history.cache.vocabulary.get() == Some(&address) {
+            return Vec::new();
+        }
+
         let operations: Vec<_> = history.operations().collect();
         let problems = operations.iter().enumerate().filter_map(|(at, operation)| Some((at, self.problem(operation)?)));
         let mut problems: BTreeMap<usize, Problem> = problems.collect();
         accept_constants(&operations, &mut problems);
         for (at, clause) in (self.conflicts)(&operations) {
             problems.entry(at).or_insert(Problem::Conflict(clause));
+        }
+        if problems.is_empty() {
+            history.cache.vocabulary.get_or_init(|| address);
         }
         problems.into_iter().map(|(at, problem)| (at as u32, problem)).collect()
     }

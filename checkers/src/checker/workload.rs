@@ -81,16 +81,20 @@ fn is_transaction(record: EventView<'_>) -> bool {
 
 /// Whether two invocations of `f` have the same key and value.
 pub(crate) fn has_repeated_operation(history: &History<'_>, f: &str) -> bool {
-    let records = 2 * history.operations().len();
-    let mut keys = ValueInterner::expecting(records);
-    let mut values = ValueInterner::expecting(records);
-    let mut seen = PairInterner::default();
-    let begins = |record: &EventView<'_>| record.kind() == EventType::Invoke && record.f() == f;
-    !history.client_events().filter(begins).all(|record| {
-        let key = record.key().map_or(u64::MAX, |key| u64::from(keys.number(key)));
-        let (_, is_new) = seen.number(key, u64::from(values.number(record.value())));
-        is_new
-    })
+    let mut values = ValueInterner::expecting(2 * history.len());
+    // Most values occur once, so each keeps its first key outside the hash table.
+    let mut first_keys = Vec::new();
+    let mut further_keys = PairInterner::default();
+    for event in history.client_events().filter(|event| event.kind() == EventType::Invoke && event.f() == f) {
+        let key = event.key_number().unwrap_or(u32::MAX);
+        let value = values.number(event.value());
+        match first_keys.get(value as usize) {
+            None => first_keys.push(key),
+            Some(first) if *first != key && further_keys.number(key.into(), value.into()).1 => {}
+            Some(_) => return true,
+        }
+    }
+    false
 }
 
 /// Whether the history is Jepsen's long-fork workload: each key is set to 1 by a single write, and

@@ -308,11 +308,12 @@ impl<'r> ColumnsBuilder<'r> {
         position
     }
 
+    /// Adds a record, and takes its value.
     #[inline]
-    pub(crate) fn push_owned(&mut self, mut record: Record) -> u32 {
+    pub(crate) fn push_owned(&mut self, record: &mut Record) -> u32 {
         let value = std::mem::replace(&mut record.value, Datum::Nil);
-        let position = self.push(&NewEvent::of(&record), Cow::Owned(value));
-        self.add_remarks(&record);
+        let position = self.push(&NewEvent::of(record), Cow::Owned(value));
+        self.add_remarks(record);
         position
     }
 

@@ -31,7 +31,7 @@ pub struct History<'r> {
     pub(crate) whole: Option<ReadEvidence>,
     /// Set if the source consisted of transactions, which need no events.
     pub(super) only_transactions: Option<&'r TransactionHistory>,
-    pub(super) cache: Cache,
+    pub(crate) cache: Cache,
 }
 
 /// The facts about a history that its events do not show.
@@ -52,9 +52,13 @@ pub(crate) struct Source {
 
 /// The results that several models need.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Cache {
+pub(crate) struct Cache {
     functions: OnceLock<Vec<usize>>,
     pub(super) reads: OnceLock<ReadEvidence>,
+    /// The default models, if no function is ignored.
+    pub(crate) models: OnceLock<Vec<&'static str>>,
+    /// The address of the first vocabulary that all operations were found to fit.
+    pub(crate) vocabulary: OnceLock<usize>,
     registers: OnceLock<Result<Registers, NotRegisters>>,
     transactions: OnceLock<Result<Option<TransactionHistory>, TransactionsError>>,
 }
@@ -66,6 +70,11 @@ impl<'r> History<'r> {
     ) -> impl DoubleEndedIterator<Item = PairedOperation<'_>> + ExactSizeIterator + Clone {
         let columns: &Columns<'_> = &self.columns;
         self.pairs.iter().zip(0..self.pairs.len() as u32).map(move |(pair, number)| pair.view(columns, number))
+    }
+
+    /// Returns the number of operations or transactions.
+    pub(crate) fn len(&self) -> usize {
+        self.only_transactions.map_or(self.pairs.len(), |only| only.transactions().len())
     }
 
     /// Returns the operation with a [`PairedOperation::number`].

@@ -9,7 +9,7 @@
 //!   The session models join these parts again before they check them.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use thiserror::Error;
 
@@ -117,13 +117,22 @@ pub(crate) struct Registers {
     pub(super) values: Option<Arc<[Datum]>>,
     pub(crate) clock: Clock,
     pub(crate) labels: Arc<Labels>,
+    /// Set once the zone test has failed, so that later models skip it.
+    pub(crate) fails_zone_test: OnceLock<()>,
 }
 
 impl Registers {
     /// Returns an index with the same keys and values, and other operations.
     pub(crate) fn with_ops(&self, ops: Vec<RegisterOp>) -> Registers {
         let labels = Arc::clone(&self.labels);
-        Registers { ops, keys: self.keys.clone(), values: self.values.clone(), labels, ..*self }
+        Registers {
+            ops,
+            keys: self.keys.clone(),
+            values: self.values.clone(),
+            labels,
+            fails_zone_test: OnceLock::new(),
+            ..*self
+        }
     }
 
     /// Returns a copy in which `client` identifies the session of each operation.

@@ -131,7 +131,7 @@ impl StreamBuilder {
     /// Adds a record of a numbered client, or of no client. Returns `false` if the record does not
     /// simply start an operation of its client or complete the one in flight.
     #[inline]
-    pub(crate) fn push(&mut self, record: Record, client: Option<u64>) -> bool {
+    pub(crate) fn push(&mut self, record: &mut Record, client: Option<u64>) -> bool {
         let kind = record.kind;
         let position = self.events.push_owned(record);
         let Some(client) = client else { return true };

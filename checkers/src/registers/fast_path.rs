@@ -28,11 +28,15 @@ use crate::verdict::{Judgement, Verdict};
 /// A history in which no read could have been stale also gives `None`, because such a history is no
 /// evidence that the guarantee holds. `is_run` selects the stricter count of such reads.
 pub(crate) fn holds(verdict: Verdict, guarantee: Guarantee, registers: &Registers, is_run: bool) -> Option<Verdict> {
-    if registers.clock == Clock::Nothing {
+    if registers.clock == Clock::Nothing || registers.fails_zone_test.get().is_some() {
         return None;
     }
     let graph = Graph::new(registers);
-    if graph.unknown_reads > 0 || !has_one_order(&graph) {
+    if graph.unknown_reads > 0 {
+        return None;
+    }
+    if !has_one_order(&graph) {
+        registers.fails_zone_test.get_or_init(|| ());
         return None;
     }
     let possibly_stale = possibly_stale(&graph, guarantee, is_run);

@@ -63,6 +63,14 @@ pub fn applicable(recording: &Recording) -> Vec<&'static str> {
 
 /// Returns the candidates whose vocabulary covers every operation that cannot be skipped.
 pub(crate) fn select(history: &History<'_>, ignored: &[String]) -> Vec<&'static str> {
+    if ignored.is_empty() {
+        history.cache.models.get_or_init(|| select_anew(history, ignored)).clone()
+    } else {
+        select_anew(history, ignored)
+    }
+}
+
+fn select_anew(history: &History<'_>, ignored: &[String]) -> Vec<&'static str> {
     if history.has_only_transactions() {
         return isolation_levels();
     }

@@ -22,7 +22,9 @@ pub fn judge<S: AsRef<str>>(case: &Case, names: &[S], options: &CheckOptions) ->
     });
     let checkers = checkers.collect::<Result<Vec<_>, _>>()?;
     let prepared = PreparedCase::of(case);
-    let check = |(checker, name): (&Checker, &S)| note_alias(fit::check(checker, &prepared, options), name.as_ref());
+    let check = |(checker, name): (&Checker, &S)| {
+        note_alias(options.observer.around(checker.name, || fit::check(checker, &prepared, options)), name.as_ref())
+    };
     Ok(checkers.into_iter().zip(names).map(check).collect())
 }
 

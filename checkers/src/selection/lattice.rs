@@ -18,6 +18,9 @@ use crate::util::text::listed;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::{Judgement, Verdict};
 
+/// In a longer history, a model that implies a violated one gets no counterexample of its own.
+const EXPLAINED_OPERATIONS_MAX: usize = 2_000;
+
 /// The register models, strongest first, each with the models that it directly implies.
 const MODELS: &[(&str, &[&str])] = &[
     (
@@ -58,9 +61,9 @@ impl Standing {
         Standing { model, judgement: verdict.judgement, follows_from: None, verdict: Some(verdict) }
     }
 
-    /// The result of a model that holds because `stronger` holds.
-    fn implied(model: &'static str, stronger: &'static str) -> Standing {
-        Standing { model, judgement: Judgement::Holds, follows_from: Some(stronger), verdict: None }
+    /// The result of a model that follows from the same result of another.
+    fn inferred(model: &'static str, judgement: Judgement, from: &'static str) -> Standing {
+        Standing { model, judgement, follows_from: Some(from), verdict: None }
     }
 }
 
@@ -124,17 +127,34 @@ pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice 
     let check_model = |model: &'static str| {
         let mut options = options();
         options.real_time_writes |= model == "linearizable";
-        Standing::checked(model, prepared.check(find(model).expect("every model has a checker"), &options))
+        let checker = find(model).expect("every model has a checker");
+        Standing::checked(model, options.observer.around(model, || prepared.check(checker, &options)))
     };
     let (models, implied): (Vec<_>, Vec<_>) = models_of(prepared.history()).into_iter().unzip();
     let strongest_result = check_model(models[0]);
     let common = options();
     let all_follow = strongest_result.judgement == Judgement::Holds
         && models[1..].iter().all(|model| !is_conditional(models[0], model, &common));
-    let mut standings = vec![strongest_result];
-    for &model in &models[1..] {
-        standings.push(if all_follow { Standing::implied(model, models[0]) } else { check_model(model) });
+    let is_long = prepared.history().len() > EXPLAINED_OPERATIONS_MAX;
+
+    // The weakest models come first, because they are the cheapest to check.
+    let mut standings: Vec<Standing> = Vec::new();
+    for (&model, weaker) in models.iter().zip(&implied).skip(1).rev() {
+        let violated = standings.iter().find(|standing| {
+            standing.judgement == Judgement::Violated
+                && weaker.contains(&standing.model)
+                && !is_conditional(model, standing.model, &common)
+        });
+        standings.push(match violated {
+            _ if all_follow => Standing::inferred(model, Judgement::Holds, models[0]),
+            Some(weaker) if is_long => {
+                Standing::inferred(model, Judgement::Violated, weaker.follows_from.unwrap_or(weaker.model))
+            }
+            _ => check_model(model),
+        });
     }
+    standings.push(strongest_result);
+    standings.reverse();
     let mut lattice = Lattice { standings, implied };
     lattice.suspend_implications(&common);
     lattice.propagate();
@@ -145,7 +165,7 @@ pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice 
 pub(crate) fn of_linearizable(verdict: Verdict) -> Lattice {
     let (models, implied): (Vec<_>, Vec<_>) = register_models().into_iter().unzip();
     let mut standings = vec![Standing::checked(models[0], verdict)];
-    standings.extend(models[1..].iter().map(|model| Standing::implied(model, models[0])));
+    standings.extend(models[1..].iter().map(|model| Standing::inferred(model, Judgement::Holds, models[0])));
     Lattice { standings, implied }
 }
 

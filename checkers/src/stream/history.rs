@@ -39,7 +39,7 @@ pub(super) fn read(
 
     let mut builder = StreamBuilder::expecting(operations);
     let summary = read_records(reader, settings, sample.is_keyed, &mut |record, place| {
-        let has_reply = record.error.is_some() && (is_cas(&record.f) || has_lin_kv_error(&record));
+        let has_reply = record.error.is_some() && (is_cas(&record.f) || has_lin_kv_error(record));
         let is_added = place.is_plain && !has_reply && builder.push(record, place.client);
         let fits = !place.position.is_multiple_of(64) || builder.bytes() * CHECKING_FACTOR <= settings.memory_bytes_max;
         // The user never sees the reason, because another route reads the file next.

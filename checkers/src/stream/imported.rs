@@ -171,23 +171,24 @@ fn read_operations(
         let Some(number) = place.client else { return Ok(()) };
         let client = clients.of_number(number);
         let line = record.line;
-        if has_further_meaning(&record) {
+        if has_further_meaning(record) {
             return Err(format!("Line {line}: this record has fields that one pass cannot take into account."));
         }
 
         let sentence = |error| capitalized(&format!("{error}."));
         match client.step(record.kind, &mut reused) {
-            Step::Overlaps(began) => Err(sentence(overlap_error(&record, &in_flight[&began].invocation))),
+            Step::Overlaps(began) => Err(sentence(overlap_error(record, &in_flight[&began].invocation))),
             Step::Begins => {
                 let began = *client.open.insert(place.position as usize);
-                let open = in_flight.entry(began).or_insert(Box::new(Open::new(record, number, place.position)?));
+                let open =
+                    in_flight.entry(began).or_insert(Box::new(Open::new(record.take(), number, place.position)?));
                 sink(&open.invocation, place.position, open)
             }
             Step::Ends(began) => {
                 let open = in_flight.remove(&began).expect("the operation is in flight");
-                require_same_function(&record, &open.invocation).map_err(sentence)?;
-                open.require_plain(&record)?;
-                sink(&record, place.position, &open)
+                require_same_function(record, &open.invocation).map_err(sentence)?;
+                open.require_plain(record)?;
+                sink(record, place.position, &open)
             }
             Step::EndsWithoutInvocation => {
                 Err(format!("Line {line}: {} completes {}, which it never started.", record.process, record.f))
@@ -221,7 +222,7 @@ impl<R: Read, F: FnMut() -> io::Result<R>> ImportedEvents<F> {
         let mut builder = StreamBuilder::default();
         read_operations((self.open)(), &self.settings, self.survey.is_keyed, &mut |record, _, open| {
             if wanted(open) {
-                builder.push(record.clone(), Some(open.client));
+                builder.push(&mut record.clone(), Some(open.client));
             }
             Ok(())
         })?;

@@ -5,6 +5,7 @@ pub(crate) mod anomaly;
 pub(crate) mod budget;
 pub(crate) mod combine;
 pub(crate) mod edge;
+pub(crate) mod observer;
 pub(crate) mod options;
 pub(crate) mod reason;
 pub(crate) mod witness;

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::allowed_anomalies::Allowed;
 use super::budget::Budget;
+use super::observer::Observer;
 use super::witness::Orders;
 use crate::history::recording::interpretation::NilReads;
 
@@ -53,6 +54,9 @@ pub struct CheckOptions {
     /// The collector for witness orders. [`crate::linearizations`] sets it.
     #[serde(skip)]
     pub orders: Option<Orders>,
+    /// The receiver of progress reports.
+    #[serde(skip)]
+    pub observer: Observer,
 }
 
 fn is_zero(number: &u64) -> bool {
@@ -77,6 +81,7 @@ impl Default for CheckOptions {
             clock_error: 0,
             ignored_functions: Vec::new(),
             orders: None,
+            observer: Observer::default(),
         }
     }
 }

@@ -15,3 +15,4 @@ mod random_logs;
 mod readings;
 mod record_order;
 mod routes;
+mod standard_events;

@@ -3,7 +3,9 @@
 use hearsay_checkers::History;
 use hearsay_checkers::import::{ImportOptions, read_recording};
 use hearsay_checkers::transactions::{Level, TransactionHistory};
-use hearsay_checkers::{Case, CheckOptions, Judgement, checkers, dsl, judge, strongest, timeline_svg};
+use hearsay_checkers::{
+    Case, CheckEvent, CheckOptions, Judgement, Observer, checkers, dsl, judge, strongest, timeline_svg,
+};
 
 fn lattice(text: &str) -> (Vec<&'static str>, Vec<&'static str>) {
     let lattice = strongest(&dsl::case(text).unwrap(), &CheckOptions::default());
@@ -51,6 +53,31 @@ fn every_model_has_a_checker_and_appears_in_the_table_and_diagram() {
     println!("{text}");
     // Save the diagram for inspection.
     std::fs::write(concat!(env!("CARGO_TARGET_TMPDIR"), "/lattice.svg"), svg).unwrap();
+}
+
+#[test]
+fn a_long_history_infers_violations_that_each_model_also_finds_alone() {
+    let mut text = String::from("p1 w x=1 [0..10]\np1 w x=2 [20..30]\np2 r x=2 [40..50]\np2 r x=1 [60..70]\n");
+    for value in 10..2_100 {
+        text += &format!("p3 w y={value} [{value}0..{value}5]\n");
+    }
+    let case = dsl::case(&text).unwrap();
+    let (sender, events) = std::sync::mpsc::channel();
+    let observer = Observer::new(move |event| sender.send(event).unwrap());
+    let lattice = strongest(&case, &CheckOptions { observer, ..CheckOptions::default() });
+
+    let events = Vec::from_iter(events.try_iter());
+    assert_eq!(
+        events[..2],
+        [CheckEvent::Began("linearizable"), CheckEvent::Ended("linearizable", Judgement::Violated)]
+    );
+    assert!(!events.contains(&CheckEvent::Began("sequential")), "{events:?}");
+
+    for inferred in lattice.verdicts().iter().filter(|verdict| verdict.judgement == Judgement::Violated) {
+        let alone = judge(&case, &[&inferred.checker], &CheckOptions::default()).unwrap().remove(0);
+        assert_eq!(alone.judgement, Judgement::Violated, "{}", inferred.checker);
+        assert!(!inferred.operations.is_empty(), "{inferred:?}");
+    }
 }
 
 #[test]

@@ -214,34 +214,6 @@ fn match_equal_elements<'o, 'r>(
     true
 }
 
-impl Elements<'_, '_> {
-    /// Assigns indeterminate removals to elements that must have been removed. `overdue` has pairs
-    /// of a deadline and a lifetime index. Returns false if there are not enough removals.
-    pub(super) fn assign_indeterminate_removals(&mut self, mut overdue: Vec<(u64, usize)>) -> bool {
-        overdue.sort_unstable();
-        let mut open: Vec<u64> = self.indeterminate_removals.iter().map(|removal| begin(removal)).collect();
-        open.sort_unstable();
-        let mut enough = true;
-        let mut open = open.into_iter().peekable();
-        for (deadline, lifetime) in overdue {
-            match open.next_if(|began| *began < deadline) {
-                Some(began) => self.lifetimes[lifetime].removal = (began, NEVER),
-                None => enough = false,
-            }
-        }
-        enough
-    }
-
-    /// Assumes that the earliest indeterminate removal took every remaining element. A violation
-    /// that remains under this lenient assumption is definite.
-    pub(super) fn assume_all_removed(&mut self) {
-        let Some(first) = self.indeterminate_removals.iter().map(|removal| begin(removal)).min() else { return };
-        for lifetime in self.lifetimes.iter_mut().filter(|lifetime| lifetime.removed.is_none()) {
-            lifetime.removal = (first, NEVER);
-        }
-    }
-}
-
 /// Returns a minimal subset for which the monotonic predicate `fail` is true. Returns `None` if the
 /// time runs out or the subset is too large.
 pub(super) fn find_minimal_subset(

@@ -8,6 +8,7 @@
 //!
 //! Plain queues (`enqueue`, `dequeue`) use the models `queue` and `total-queue`.
 
+mod indeterminate;
 mod interval_cover;
 mod lifetimes;
 mod nesting;

@@ -31,7 +31,13 @@ const REMOVED: i64 = 1 << 40;
 /// Whether a valid order exists. The caller omits elements that are never definitely inside,
 /// because they fit anywhere.
 pub(super) fn is_nested(elements: &[PushPopTimes]) -> bool {
-    if elements.len() < 2 {
+    elements.len() < 2 || split_into_parts(elements, &mut |_| {})
+}
+
+/// Passes each part to `visit`, as the times of its bottom with the interval of the entire part. Returns `false` at the
+/// first part that has no bottom.
+pub(super) fn split_into_parts(elements: &[PushPopTimes], visit: &mut dyn FnMut(PushPopTimes)) -> bool {
+    if elements.is_empty() {
         return true;
     }
 
@@ -85,6 +91,7 @@ pub(super) fn is_nested(elements: &[PushPopTimes]) -> bool {
             return false;
         }
 
+        visit(PushPopTimes { inside: (begins, ends), ..elements[bottom] });
         let (next, end) = within(bottom);
         if next < end {
             inside.add(next, end - 1, -1);

@@ -16,6 +16,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
+use super::indeterminate::Deadline;
 use super::interval_cover::Cover;
 use super::lifetimes::{
     self, ElementOperation, Elements, Lifetime, begin, elements, end, explain_blockers, explain_not_empty, means_empty,
@@ -226,8 +227,8 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, form: Ele
     let inserted: Vec<&Datum> = elements.lifetimes.iter().map(|lifetime| lifetime.inserted.argument()).collect();
     let ranks = form.ranks(&inserted);
     let had_enough_removals = elements.indeterminate_removals.is_empty() || {
-        let overdue = overdue(&elements, &ranks);
-        elements.assign_indeterminate_removals(overdue)
+        let deadlines = deadlines(&elements, &ranks);
+        elements.assign_indeterminate_removals(deadlines, |at| ranks[at] as u64)
     };
 
     let violations = violations(&elements, &ranks);
@@ -264,18 +265,31 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, form: Ele
     verdict.unknown(Reason::Undecided, format!("A full linearizability search was needed because {why}."))
 }
 
-/// Returns the deadline and index of each element that an indeterminate removal must have taken.
-fn overdue(elements: &Elements<'_, '_>, ranks: &[usize]) -> Vec<(u64, usize)> {
+/// Returns the deadlines that the completed removals and peeks set for the elements of a higher priority.
+fn deadlines(elements: &Elements<'_, '_>, ranks: &[usize]) -> Vec<Deadline> {
     let lifetimes = &elements.lifetimes;
-    let removed: Vec<usize> = (0..lifetimes.len()).filter(|at| lifetimes[*at].removed.is_some()).collect();
-    let deadline = |at: usize| {
-        let ended = end(lifetimes[at].inserted);
-        let after = removed.iter().filter(|other| ranks[**other] > ranks[at] && ended < lifetimes[**other].removal.0);
-        let empty = elements.found_empty.iter().filter(|removal| ended < begin(removal)).map(|removal| end(removal));
-        after.map(|other| lifetimes[*other].removal.1).chain(empty).min()
-    };
-    let left = (0..lifetimes.len()).filter(|at| lifetimes[*at].removed.is_none());
-    left.filter_map(|at| Some((deadline(at)?, at))).collect()
+    let mut cover = Cover::default();
+    let mut deadlines = Vec::new();
+    for equals in in_priority_order(ranks).chunk_by(|a, b| ranks[*a] == ranks[*b]) {
+        for &at in equals {
+            let Lifetime { inserted, removed, peeks, .. } = &lifetimes[at];
+            for operation in peeks.iter().chain(removed) {
+                let after = begin(operation).max(begin(inserted));
+                deadlines.extend(Deadline::of_gap(ranks[at] as u64, &cover, after, end(operation)));
+            }
+        }
+        let removed = equals.iter().map(|at| &lifetimes[*at]).filter(|lifetime| lifetime.removed.is_some());
+        for inside in removed.filter_map(Lifetime::inside) {
+            cover.add(inside);
+        }
+    }
+    deadlines
+}
+
+fn in_priority_order(ranks: &[usize]) -> Vec<usize> {
+    let mut in_order = Vec::from_iter(0..ranks.len());
+    in_order.sort_by_key(|at| ranks[*at]);
+    in_order
 }
 
 /// An operation whose result is impossible.
@@ -291,12 +305,9 @@ struct Violation<'o, 'r> {
 /// so that `cover` holds the times at which an element of higher priority is definitely inside.
 fn violations<'o, 'r>(elements: &Elements<'o, 'r>, ranks: &[usize]) -> Vec<Violation<'o, 'r>> {
     let lifetimes = &elements.lifetimes;
-    let mut in_order: Vec<usize> = (0..lifetimes.len()).collect();
-    in_order.sort_by_key(|at| ranks[*at]);
-
     let mut cover = Cover::default();
     let mut violations = Vec::new();
-    for equals in in_order.chunk_by(|a, b| ranks[*a] == ranks[*b]) {
+    for equals in in_priority_order(ranks).chunk_by(|a, b| ranks[*a] == ranks[*b]) {
         for at in equals {
             let Lifetime { inserted, removed, removal, peeks } = &lifetimes[*at];
             let latest_removal_time = cover.last_gap(removal.0.max(begin(inserted)), removal.1);

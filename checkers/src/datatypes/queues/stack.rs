@@ -10,11 +10,12 @@
 
 use std::collections::BTreeMap;
 
+use super::indeterminate::Deadline;
 use super::interval_cover::Cover;
 use super::lifetimes::{
     ElementOperation, Elements, Lifetime, begin, elements, end, explain_not_empty, find_minimal_subset, means_empty,
 };
-use super::nesting::{PushPopTimes, is_nested};
+use super::nesting::{PushPopTimes, is_nested, split_into_parts};
 use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
@@ -106,10 +107,7 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, budget: &
         return verdict.unknown(Reason::TooLittle, "No pop or peek completed, so there is nothing to check.");
     }
 
-    let had_enough_pops = elements.indeterminate_removals.is_empty() || {
-        let overdue = overdue(&elements);
-        elements.assign_indeterminate_removals(overdue)
-    };
+    let had_enough_pops = elements.indeterminate_removals.is_empty() || assign_indeterminate_pops(&mut elements);
 
     let violation = violation(&elements);
     let is_certain = elements.repeated.is_none();
@@ -119,11 +117,11 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, budget: &
             return verdict
                 .because(Judgement::Holds, format!("Checked {pops}: the history is linearizable as a stack."));
         }
-        Some(violation) if is_certain && had_enough_pops && !elements.indeterminate_removals.is_empty() => {
+        Some(_) if is_certain && had_enough_pops && !elements.indeterminate_removals.is_empty() => {
             let mut lenient = elements.clone();
             lenient.assume_all_removed();
-            if self::violation(&lenient).is_some() {
-                return explain(&elements, violation, verdict, budget);
+            if let Some(violation) = self::violation(&lenient) {
+                return explain(&lenient, violation, verdict, budget);
             }
         }
         Some(violation) if is_certain => return explain(&elements, violation, verdict, budget),
@@ -139,20 +137,19 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, budget: &
     verdict.unknown(Reason::Undecided, format!("A full linearizability search was needed because {why}."))
 }
 
-/// Returns the deadline and index of each element that an indeterminate pop must have taken,
-/// because it was above a popped element or the stack was later found empty.
-fn overdue(elements: &Elements<'_, '_>) -> Vec<(u64, usize)> {
-    let lifetimes = &elements.lifetimes;
-    let popped: Vec<&Lifetime<'_, '_>> = lifetimes.iter().filter(|lifetime| lifetime.removed.is_some()).collect();
-    let remaining = lifetimes.iter().enumerate().filter(|(_, lifetime)| lifetime.removed.is_none());
-    let deadline = |lifetime: &Lifetime<'_, '_>| {
-        let began = begin(lifetime.inserted);
-        let ended = end(lifetime.inserted);
-        let popped_below = popped.iter().filter(|other| end(other.inserted) < began && ended < other.removal.0);
-        let empty = elements.found_empty.iter().filter(|pop| ended < begin(pop)).map(|pop| end(pop));
-        popped_below.map(|other| other.removal.1).chain(empty).min()
-    };
-    remaining.filter_map(|(at, lifetime)| Some((deadline(lifetime)?, at))).collect()
+/// Assigns the indeterminate pops, and returns `false` if there are not enough.
+///
+/// An element cannot be at the bottom of a part that lasts throughout its push, so it is popped before that bottom. A
+/// later start therefore means a lower rank.
+fn assign_indeterminate_pops(elements: &mut Elements<'_, '_>) -> bool {
+    let rank = |start: u64| u64::MAX - 1 - start;
+    let popped = elements.lifetimes.iter().filter(|lifetime| lifetime.removed.is_some());
+    let mut deadlines = Vec::new();
+    split_into_parts(&Vec::from_iter(popped.filter_map(push_pop_times)), &mut |part| {
+        deadlines.push(Deadline { rank: rank(part.inside.0), inserted_before: part.inside.1, time: part.last });
+    });
+    let ranks = Vec::from_iter(elements.lifetimes.iter().map(|lifetime| rank(begin(lifetime.inserted))));
+    elements.assign_indeterminate_removals(deadlines, |at| ranks[at])
 }
 
 /// The reason why no valid order exists.

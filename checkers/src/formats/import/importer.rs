@@ -174,7 +174,7 @@ impl Settings {
             if is_limited {
                 bytes += record.bytes() * CHECKING_FACTOR;
             }
-            records.push(record);
+            records.push(record.take());
             bytes <= self.memory_bytes_max
         });
         let mut description = describe(&scan, self);
@@ -308,8 +308,8 @@ impl Settings {
     ) -> Result<(Streamed, StreamFacts), ImportError> {
         let mut scan = Scan::default();
         scan.screen = Some(Screen::default());
-        scan.run(&mut [&mut reader], self, &mut |mut record, is_event| {
-            Mark::remove_all(&mut record);
+        scan.run(&mut [&mut reader], self, &mut |record, is_event| {
+            Mark::remove_all(record);
             sink(record, is_event)
         })?;
         let description = describe(&scan, self);

@@ -33,6 +33,7 @@ mod rows;
 mod scan;
 mod schema;
 mod source;
+mod standard;
 pub(crate) mod syntax;
 
 use std::io::Read;
@@ -85,9 +86,9 @@ fn stream_in_order(
     let (streamed, _) =
         Settings::from(ImportOptions { format, keyed: None }).stream(reader, &mut |record, is_in_order| {
             if is_in_order {
-                sink(record)
+                sink(record.take())
             } else {
-                held.push(record)
+                held.push(record.take())
             }
             true
         })?;

@@ -44,7 +44,7 @@ pub(crate) struct Place {
 }
 
 /// Takes a record. An error is a sentence that explains why the file is declined.
-pub(crate) type RecordSink<'s> = &'s mut dyn FnMut(Record, Place) -> Result<(), String>;
+pub(crate) type RecordSink<'s> = &'s mut dyn FnMut(&mut Record, Place) -> Result<(), String>;
 
 /// The reason why a file was not read to its end.
 #[derive(Debug)]
@@ -95,7 +95,7 @@ pub(crate) fn read_sample(
     let bytes_max = SAMPLE_BYTES.min(settings.memory_bytes_max / 4);
     let (streamed, facts) = settings.stream(reader, &mut |record, _| {
         bytes += record.bytes();
-        records.push(record);
+        records.push(record.take());
         records.len() < records_max && bytes < bytes_max
     })?;
 
@@ -116,9 +116,10 @@ pub(crate) fn read_records(
 ) -> Result<FileSummary, Declined> {
     let mut pass = Pass { is_keyed, is_plain: true, ..Pass::default() };
     let mut result = Ok(());
-    let read = settings.stream(reader, &mut |mut record, is_event| {
-        result = pass.admit(&mut record, is_event).and_then(|place| sink(record, place));
-        result.is_ok()
+    let read = settings.stream(reader, &mut |record, is_event| {
+        let Err(why) = pass.admit(record, is_event).and_then(|place| sink(record, place)) else { return true };
+        result = Err(why);
+        false
     });
     result.map_err(Declined::NeedsMemory)?;
     let (streamed, facts) = read.map_err(Declined::Invalid)?;

@@ -19,10 +19,12 @@ use super::schema::spelling::Spelling;
 use super::schema::unrelated::{Skipped, Unrelated};
 use super::schema::{expectations, member_lists, totals};
 use super::source::{Next, Source, Stop};
+use super::standard::StandardEvents;
 use super::syntax::csv::Table;
 use super::syntax::jepsen_edn::{self, Piece};
 use super::syntax::json;
 use super::syntax::logfmt::Lines;
+use crate::history::recording::Record;
 use crate::history::recording::format::Format;
 use crate::history::versions::ReportedVersions;
 
@@ -52,6 +54,8 @@ pub(crate) struct RowFile<'r> {
     pub(crate) source: Source<'r>,
     reader: Reader,
     chunks: Chunks,
+    /// Set for a history with the standard fields.
+    standard: Option<StandardEvents>,
     /// Rows that were read for the sample, last first.
     sampled: Vec<Row>,
     is_done: bool,
@@ -77,6 +81,7 @@ impl<'r> RowFile<'r> {
         let chunks = Chunks::new(format, settings);
         Ok(RowFile {
             chunks,
+            standard: None,
             source,
             reader,
             sampled: Vec::new(),
@@ -297,7 +302,14 @@ impl Rows {
             needs_all_records: false,
             mapping,
         };
-        Ok(Rows { fields, decoder, nesting, unrelated, sample, row: Row::default(), is_edn })
+        let rows = Rows { fields, decoder, nesting, unrelated, sample, row: Row::default(), is_edn };
+        if rows.has_standard_events(settings) {
+            for (_, file) in files {
+                file.standard = Some(StandardEvents::new(!file.is_edn()));
+                file.chunks = Chunks::default();
+            }
+        }
+        Ok(rows)
     }
 
     pub(crate) fn layout(&self) -> Layout {
@@ -310,6 +322,13 @@ impl Rows {
             .all
             .iter()
             .all(|field| JEPSEN_FIELDS.contains(&&*field.name) || &*field.name == ReportedVersions::FIELD)
+    }
+
+    fn has_standard_events(&self, settings: &Settings) -> bool {
+        let mapping = &self.decoder.mapping;
+        let is_reinterpreted =
+            !settings.map.is_empty() || mapping.view_function.is_some() || !mapping.key_parts.is_empty();
+        !self.decoder.is_textual && !is_reinterpreted && self.layout() == Layout::Events && self.has_standard_fields()
     }
 
     /// Checks that the mapping is sufficient to decode the rows.
@@ -338,8 +357,32 @@ impl Rows {
         self.decoder.audit.finish(context).and_then(check_spelling).map_err(LoadError::Mapping)
     }
 
+    /// Overwrites `record` with the next event of a file if that is a standard event, and returns whether it has its own
+    /// index. Any other input is left to [`Rows::next`].
+    #[inline]
+    pub(crate) fn next_standard(
+        &mut self,
+        file: &mut RowFile<'_>,
+        record: &mut Record,
+    ) -> Result<Option<bool>, ImportError> {
+        let (Some(standard), []) = (&file.standard, &file.sampled[..]) else { return Ok(None) };
+        let has_index = standard.next(&mut file.source, &mut self.fields, record)?;
+        if has_index.is_some() {
+            self.decoder.audit.add_record(record);
+        }
+        Ok(has_index)
+    }
+
     /// Decodes the next row of a file.
     pub(crate) fn next(&mut self, file: &mut RowFile<'_>, settings: &Settings) -> Result<Option<Found>, ImportError> {
+        let found = self.decode_next(file, settings)?;
+        if let (Some(standard), Some(Found { records: Decoded::Event(record, _), .. })) = (&mut file.standard, &found) {
+            standard.learn(record, &self.decoder, &self.fields);
+        }
+        Ok(found)
+    }
+
+    fn decode_next(&mut self, file: &mut RowFile<'_>, settings: &Settings) -> Result<Option<Found>, ImportError> {
         loop {
             match file.sampled.pop() {
                 Some(row) => self.row = row,

@@ -18,18 +18,21 @@ use super::source::{Parsed, Source, Stop};
 use super::syntax::jepsen_log::{self, NO_INDEX};
 use super::syntax::transactions::Transactions;
 use super::syntax::{detect, logfmt};
+use crate::history::event::EventType;
 use crate::history::jsonl::cut_off_warning;
-use crate::history::recording::Record;
+use crate::history::recording::datum::Datum;
 use crate::history::recording::format::Format;
 use crate::history::recording::names::Names;
+use crate::history::recording::{Process, Record};
 use crate::util::text::counted;
 
 /// The maximum number of records in one history, because positions have 32 bits.
 const RECORDS_MAX: u64 = 1 << 31;
 
 /// Takes a record and whether it is an event in the order of the file, as opposed to half of a row
-/// that holds a complete operation. Returns whether it wants more records.
-pub(crate) type Sink<'s> = &'s mut dyn FnMut(Record, bool) -> bool;
+/// that holds a complete operation. Returns whether it wants more records. A sink may take the
+/// record or its parts.
+pub(crate) type Sink<'s> = &'s mut dyn FnMut(&mut Record, bool) -> bool;
 
 /// Everything that a pass found besides the records.
 #[derive(Debug, Default)]
@@ -151,7 +154,8 @@ impl Scan {
         rows.check_end(settings, has_several_files)
     }
 
-    fn add(&mut self, mut record: Record, has_index: bool, sink: Sink<'_>) -> Result<(), ImportError> {
+    #[inline]
+    fn add(&mut self, record: &mut Record, has_index: bool, sink: Sink<'_>) -> Result<(), ImportError> {
         if self.records == RECORDS_MAX {
             let problem = format!("the history has more than {RECORDS_MAX} records\nhelp: check it in parts");
             return Err(ImportError::Malformed { line: u64::from(record.line), column: 1, problem });
@@ -178,9 +182,14 @@ impl Scan {
         settings: &Settings,
         sink: Sink<'_>,
     ) -> Result<(), ImportError> {
-        while !self.is_stopped
-            && let Some(found) = rows.next(file, settings)?
-        {
+        let mut event = Record::new(EventType::Invoke, Process::Unnamed, "", Datum::Nil);
+        while !self.is_stopped {
+            if let Some(has_index) = rows.next_standard(file, &mut event)? {
+                self.add(&mut event, has_index, sink)?;
+                continue;
+            }
+
+            let Some(found) = rows.next(file, settings)? else { break };
             let start = self.records as usize;
             match &mut self.screen {
                 Some(screen) => screen.add(&found.records, rows, settings),
@@ -188,9 +197,9 @@ impl Scan {
             }
             match found.records {
                 Decoded::Nothing => {}
-                Decoded::Event(record, has_index) => self.add(record, has_index, sink)?,
-                Decoded::Operation(records) => {
-                    let [invocation, completion] = *records;
+                Decoded::Event(mut record, has_index) => self.add(&mut record, has_index, sink)?,
+                Decoded::Operation(mut records) => {
+                    let [invocation, completion] = &mut *records;
                     self.add(invocation, false, sink)?;
                     self.add(completion, false, sink)?;
                 }
@@ -241,7 +250,7 @@ impl Scan {
                         self.last_lines.push((number, LastLine { records, role: Role::Value, is_short: true }));
                     }
                     let has_index = record.index != NO_INDEX;
-                    self.add(record, has_index, sink)?;
+                    self.add(&mut record, has_index, sink)?;
                 }
                 Some((None, _, true)) => {}
                 Some((None, true, false)) => other_lines += 1,
@@ -269,8 +278,8 @@ impl Scan {
         let format = self.formats[0];
         let mut notes = Vec::new();
         self.no_real_time = true;
-        for record in transactions(source, format, &mut notes)?.finish(format != Format::Awdit) {
-            self.add(record, false, sink)?;
+        for mut record in transactions(source, format, &mut notes)?.finish(format != Format::Awdit) {
+            self.add(&mut record, false, sink)?;
             if self.is_stopped {
                 break;
             }

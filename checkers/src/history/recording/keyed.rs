@@ -147,10 +147,6 @@ fn is_tuple(tag: &str) -> bool {
 pub(super) fn split_pair(f: &str, value: Datum) -> Result<(Datum, Datum), Datum> {
     match value {
         Datum::List(mut items) if items.len() == 3 && is_cas(f) => Ok((items.remove(0), Datum::List(items))),
-        Datum::List(mut items) if items.len() == 2 => {
-            let value = items.pop().unwrap_or(Datum::Nil);
-            Ok((items.pop().unwrap_or(Datum::Nil), value))
-        }
         other => match as_key_value(&other) {
             Some((key, value)) => Ok((key.clone(), value.clone())),
             None => Err(other),

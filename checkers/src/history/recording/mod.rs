@@ -116,8 +116,30 @@ impl Record {
         }
     }
 
+    /// Moves the record out, and leaves one without a key, a value or remarks.
+    pub(crate) fn take(&mut self) -> Record {
+        Record {
+            process: self.process.clone(),
+            f: self.f.clone(),
+            key: self.key.take(),
+            value: std::mem::replace(&mut self.value, Datum::Nil),
+            node: self.node.take(),
+            error: self.error.take(),
+            details: self.details.take(),
+            ..*self
+        }
+    }
+
     /// Splits a `[key value]` pair into the two fields. Returns whether the value had a key.
+    #[inline]
     pub(crate) fn split_key(&mut self) -> bool {
+        if let Datum::List(items) = &mut self.value
+            && let [key, value] = &mut items[..]
+        {
+            self.key = Some(std::mem::replace(key, Datum::Nil));
+            self.value = std::mem::replace(value, Datum::Nil);
+            return true;
+        }
         match keyed::split_pair(&self.f, std::mem::replace(&mut self.value, Datum::Nil)) {
             Ok((key, value)) => {
                 self.key = Some(key);

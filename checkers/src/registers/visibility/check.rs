@@ -21,6 +21,7 @@
 
 use hearsay_support::sizes::format_size;
 
+use super::common_order::finds_common_order;
 use super::cycles::{Edge, EdgeGraph, EdgeKind, Overwrite};
 use super::explanation::{Explainer, Explanation, GraphBefore};
 use super::null_reads::{match_null_reads, refute_all_sources};
@@ -58,6 +59,12 @@ pub(crate) enum Model {
     Session(SessionEdges),
 }
 
+impl Model {
+    fn session_edges(self) -> SessionEdges {
+        if let Model::Session(edges) = self { edges } else { SessionEdges::Everything }
+    }
+}
+
 /// Checks a register history against a model.
 pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Registers, options: &CheckOptions) -> Verdict {
     let mut graph = Graph::new(registers);
@@ -85,7 +92,7 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
     if let Some(message) = graph.duplicate_write_message() {
         return verdict.unknown(Reason::Ambiguous, message);
     }
-    if evidence > 0 && fast_path::has_one_order(&graph) {
+    if evidence > 0 && is_proven(&graph, model) {
         return holding_verdict(verdict, &counts);
     }
 
@@ -130,6 +137,14 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
         }
         Ok(()) => holding_verdict(verdict, &counts),
     }
+}
+
+/// Whether a shortcut proves the model.
+fn is_proven(graph: &Graph<'_>, model: Model) -> bool {
+    if graph.registers.fails_zone_test.get().is_none() && fast_path::has_one_order(graph) {
+        return true;
+    }
+    graph.impossible.is_empty() && finds_common_order(graph, &SessionOrder::new(graph, model.session_edges()), model)
 }
 
 /// The evidence counts of a check.
@@ -244,9 +259,7 @@ impl VisibilityCheck<'_, '_> {
             self.explanation = Some(Explainer::new(self.graph).impossible(*impossible_read));
             return Ok(());
         }
-        let session_edges =
-            if let Model::Session(session_edges) = model { session_edges } else { SessionEdges::Everything };
-        let session_order = SessionOrder::new(self.graph, session_edges);
+        let session_order = SessionOrder::new(self.graph, model.session_edges());
         if model != Model::Pram {
             let order = match topological_order(self.graph, &session_order) {
                 Ok(order) => order,
@@ -458,4 +471,71 @@ fn graph_before<'g>(
 ) -> EdgeGraph<'g> {
     let until = edge.and_then(|edge| all.iter().position(|other| other == edge)).unwrap_or(all.len());
     EdgeGraph::seen_by(reader, graph, session_order, &all[..until])
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::{Config, TestRunner};
+
+    use super::*;
+    use crate::{History, dsl};
+
+    const MODELS: [Model; 6] = [
+        Model::Causal,
+        Model::Convergent,
+        Model::Memory,
+        Model::Pram,
+        Model::Session(SessionEdges::WritesAndReads),
+        Model::Session(SessionEdges::AfterReads),
+    ];
+
+    /// Each step has a client, a key, and a choice between a write and a read of a recent version.
+    fn stale_history(steps: &[(usize, usize, usize)]) -> String {
+        let mut versions = vec![vec!["null".to_owned()]; 3];
+        let mut text = String::new();
+        for (at, &(client, key, choice)) in steps.iter().enumerate() {
+            let known = &mut versions[key];
+            let (function, age) = match choice {
+                0..8 => {
+                    known.push(at.to_string());
+                    ("w", 0)
+                }
+                8..17 => ("r", 0),
+                17..19 => ("r", 1),
+                _ => ("r", 2),
+            };
+            let value = &known[known.len().saturating_sub(1 + age)];
+            text += &format!("p{client} {function} k{key}={value} [{at}0..{at}5]\n");
+        }
+        text
+    }
+
+    #[test]
+    fn a_common_order_exists_only_if_vector_clocks_find_no_violation() {
+        let proven = std::cell::Cell::new(0);
+        let violated = std::cell::Cell::new(0);
+        let cases = crate::soak::cases(5_000);
+        let steps = proptest::collection::vec((1..6_usize, 0..3_usize, 0..20_usize), 8..50);
+        let mut runner = TestRunner::new(Config { cases, failure_persistence: None, ..Config::default() });
+
+        let result = runner.run(&steps, |steps| {
+            let text = stale_history(&steps);
+            let history = History::of_run(&dsl::history(&text).unwrap());
+            let graph = Graph::new(history.registers().unwrap());
+            for model in MODELS {
+                let options = CheckOptions::default();
+                let mut check =
+                    VisibilityCheck { graph: &graph, options: &options, found: Vec::new(), explanation: None };
+                prop_assert!(check.run(model).is_ok());
+                let is_proven = finds_common_order(&graph, &SessionOrder::new(&graph, model.session_edges()), model);
+                prop_assert!(!is_proven || check.explanation.is_none(), "{model:?}\n{text}");
+                proven.update(|count| count + u32::from(is_proven));
+                violated.update(|count| count + u32::from(check.explanation.is_some()));
+            }
+            Ok(())
+        });
+        result.unwrap();
+        assert!(proven.get() > cases && violated.get() > cases / 2, "{proven:?} {violated:?}");
+    }
 }

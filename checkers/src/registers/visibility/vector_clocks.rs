@@ -101,6 +101,17 @@ impl SessionOrder {
 /// Sorts the nodes so that every session edge and reads-from edge points forward. If that is
 /// impossible, the error lists the nodes of a cycle.
 pub(crate) fn topological_order(graph: &Graph<'_>, session_order: &SessionOrder) -> Result<Vec<u32>, Vec<u32>> {
+    topological_order_near(graph, session_order, &Vec::from_iter(0..graph.nodes.len() as u32), &[])
+}
+
+/// Like [`topological_order`], but changes the `preferred` order only by moving predecessors up. `further` has sorted
+/// pairs of a node and a further predecessor.
+pub(super) fn topological_order_near(
+    graph: &Graph<'_>,
+    session_order: &SessionOrder,
+    preferred: &[u32],
+    further: &[(u32, u32)],
+) -> Result<Vec<u32>, Vec<u32>> {
     // The states of a node in the depth-first search: not reached, on the path, and sorted.
     const NEW: u8 = 0;
     const OPEN: u8 = 1;
@@ -110,7 +121,12 @@ pub(crate) fn topological_order(graph: &Graph<'_>, session_order: &SessionOrder)
     let mut state = vec![NEW; count];
     let mut order = Vec::with_capacity(count);
     let mut path: Vec<u32> = Vec::new();
-    for start in 0..count as u32 {
+    // For each node, the first of its pairs in `further` that the search has not followed.
+    let mut unfollowed = vec![further.len() as u32; if further.is_empty() { 0 } else { count }];
+    for (at, (node, _)) in further.iter().enumerate().rev() {
+        unfollowed[*node as usize] = at as u32;
+    }
+    for &start in preferred {
         if state[start as usize] == DONE {
             continue;
         }
@@ -119,7 +135,14 @@ pub(crate) fn topological_order(graph: &Graph<'_>, session_order: &SessionOrder)
         while let Some(node) = path.last().copied() {
             state[node as usize] = OPEN;
             let predecessors = [session_order.before[node as usize], read_from(graph, node)];
-            match predecessors.into_iter().find(|before| *before != NONE && state[*before as usize] != DONE) {
+            let follow = || {
+                let at = unfollowed.get_mut(node as usize)?;
+                let (_, before) = further.get(*at as usize).filter(|(after, _)| *after == node)?;
+                *at += 1;
+                Some(*before)
+            };
+            let mut predecessors = predecessors.into_iter().chain(std::iter::from_fn(follow));
+            match predecessors.find(|before| *before != NONE && state[*before as usize] != DONE) {
                 None => {
                     state[node as usize] = DONE;
                     order.push(node);

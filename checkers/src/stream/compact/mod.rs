@@ -117,7 +117,7 @@ pub fn check_compact<'r>(
 
     let mut window = Window::default();
     let summary = read_records(&mut open().ok()?, settings, sample.is_keyed, &mut |record, place| {
-        let is_added = place.is_plain && window.add(record, place, &mut *collector).is_some();
+        let is_added = place.is_plain && window.add(record.take(), place, &mut *collector).is_some();
         // The user never sees the reason, because another route reads the file next.
         if is_added && window.bytes() + collector.bytes() <= bytes_max { Ok(()) } else { Err(String::new()) }
     });

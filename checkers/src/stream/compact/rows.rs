@@ -70,7 +70,7 @@ pub(super) fn check(
         Rows { all: Vec::with_capacity(operations), intervals: Vec::with_capacity(operations), ..Rows::default() };
     let mut is_accepted = true;
     let read = settings.stream(reader, &mut |record, _| {
-        is_accepted = is_accepted && rows.add(record).is_some() && rows.bytes <= settings.memory_bytes_max;
+        is_accepted = is_accepted && rows.add(record.take()).is_some() && rows.bytes <= settings.memory_bytes_max;
         is_accepted
     });
     let (streamed, facts) = read.ok().filter(|(_, facts)| is_accepted && facts.has_plain_rows())?;
@@ -154,7 +154,7 @@ impl Rows {
             let row = &mut self.all[event as usize / 2];
             let is_completion = event % 2 == 1;
             let process = u64::from(interval.process?);
-            let record = Record {
+            let mut record = Record {
                 index,
                 kind: if is_completion { interval.kind } else { EventType::Invoke },
                 process: Process::Client(process),
@@ -166,7 +166,7 @@ impl Rows {
                 },
                 ..names[usize::from(row.is_read)].clone()
             };
-            if !builder.push(record, Some(process)) {
+            if !builder.push(&mut record, Some(process)) {
                 return None;
             }
         }

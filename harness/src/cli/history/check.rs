@@ -134,7 +134,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
         ));
     }
 
-    let progress = Progress::start();
+    let progress = Progress::start(!args.json);
     if args.models.strongest {
         return match load_case(path) {
             Ok(case) => {

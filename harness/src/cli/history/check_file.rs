@@ -211,7 +211,7 @@ impl CheckResult {
 /// Checks the history and prints the result.
 pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     // The process is about to exit, and freeing millions of values would only delay the result.
-    match check_history(args, std::mem::forget) {
+    match check_history(args, Progress::start(!args.json), std::mem::forget) {
         Ok(Finished::Checked(result)) => result.print_and_exit_code(args),
         Ok(Finished::Printed(code)) => code,
         Err(error) => report_usage_error(&error),
@@ -220,7 +220,7 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
 
 /// Checks the history without printing the result, and frees its memory.
 pub(super) fn check_one_of_many(args: &CheckArgs) -> Result<CheckResult, String> {
-    match check_history(args, drop)? {
+    match check_history(args, Progress::start(false), drop)? {
         Finished::Checked(result) => Ok(*result),
         Finished::Printed(_) => unreachable!("--strongest is refused for several histories"),
     }
@@ -234,8 +234,7 @@ enum Finished {
 
 /// Checks the history while it is read if possible, and otherwise loads and checks it.
 /// `release` receives a loaded history after the check.
-fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String> {
-    let progress = Progress::start();
+fn check_history(args: &CheckArgs, progress: Progress, release: fn(Case)) -> Result<Finished, String> {
     let mut input = Input::open(&args.paths, &args.history, args.models.memory_bytes())?;
     if args.model_program.is_none() {
         input.settings.interpret_for_built_in_models(&args.models.options().ignored_functions);
@@ -251,7 +250,8 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
         accepts_unknown: args.models.memory.is_some(),
         ..Request::default()
     };
-    let mut loaded = check_or_load(args, &input, &request)?;
+    let observed = progress.observe(args);
+    let mut loaded = check_or_load(&observed, &input, &request)?;
     if let Some(Checked { mut verdicts, mut lattice, linearizations, .. }) = loaded.checked {
         let files = Files { input: &input, format: loaded.format };
         run_evidence::apply(args, Some(files), &mut verdicts, lattice.as_mut());
@@ -287,6 +287,8 @@ fn check_history(args: &CheckArgs, release: fn(Case)) -> Result<Finished, String
         return Ok(Finished::Printed(code));
     }
 
+    // A doubt can withdraw any verdict, so none is shown early.
+    let args = if doubt.is_none() { &observed } else { args };
     let (result, case) = check_loaded(args, &input, loaded, doubt.as_ref())?;
     release(case);
     Ok(Finished::Checked(Box::new(result)))

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use hearsay_checkers::transactions::{Allowed, UnknownAnomaly};
-use hearsay_checkers::{CheckOptions, NilReads, StopFn};
+use hearsay_checkers::{CheckOptions, NilReads, Observer, StopFn};
 use hearsay_inputs::default_memory_bytes;
 use hearsay_support::durations::parse_time;
 use hearsay_support::sizes::parse_size;
@@ -45,6 +45,8 @@ pub(crate) struct ModelArgs {
     /// diagram of the models that hold
     #[arg(long, value_name = "FILE")]
     pub(crate) svg: Option<PathBuf>,
+    #[arg(skip)]
+    pub(crate) observer: Observer,
 }
 
 impl ModelArgs {
@@ -57,6 +59,7 @@ impl ModelArgs {
             let merged = CheckOptions::deserialize(all).or_else(|_| CheckOptions::deserialize(given));
             options = CheckOptions { orders: options.orders, ..merged.expect("the argument was validated") };
         }
+        options.observer = self.observer.clone();
         options.threads = crate::cli::cores() as u64;
         options.budget.memory_bytes_max =
             self.memory.unwrap_or_else(|| options.budget.memory_bytes_max.min(default_memory_bytes()));

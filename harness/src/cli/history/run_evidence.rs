@@ -91,7 +91,7 @@ pub(super) fn apply(
         (None, Some(files)) => verdicts_of_copy(args, files, &traces, &doubtful),
         (None, None) => return,
     };
-    let mut revised = revised.unwrap_or_else(|reason| {
+    let revised = revised.unwrap_or_else(|reason| {
         let is_checked = verdicts.iter().any(|verdict| REAL_TIME_MODELS.contains(&verdict.checker.as_str()));
         let affected = doubtful.iter().filter(|verdict| verdict.judgement == Judgement::Holds || traces.has_siblings);
         let withdrawn = Vec::from_iter(affected.map(|verdict| withdraw(verdict, &reason)));
@@ -102,11 +102,17 @@ pub(super) fn apply(
             Vec::new()
         }
     });
-    revised.retain(|new| doubtful.iter().any(|old| old.checker == new.checker && old.judgement != new.judgement));
+    let (mut revised, mut confirmed): (Vec<_>, Vec<_>) = revised
+        .into_iter()
+        .partition(|new| doubtful.iter().any(|old| old.checker == new.checker && old.judgement != new.judgement));
 
     match lattice {
         Some(_) if revised.is_empty() => {}
         Some(lattice) => {
+            // A result that was only inferred may lose its basis.
+            confirmed
+                .retain(|new| lattice.standings.iter().any(|old| old.model == new.checker && old.verdict.is_none()));
+            revised.append(&mut confirmed);
             lattice.revise(&revised);
             *verdicts = lattice.verdicts();
         }

@@ -33,7 +33,7 @@ pub(super) fn check(
     args: &CheckArgs,
     progress: Progress,
 ) -> ExitCode {
-    let mut lattice = strongest(case, &args.models.options());
+    let mut lattice = strongest(case, &progress.observe(args).models.options());
     run_evidence::apply(args, files, &mut lattice.verdicts(), Some(&mut lattice));
     drop(progress);
     if let Some(path) = &args.models.svg

@@ -67,6 +67,11 @@ pub(crate) fn is_precise(value: &Datum) -> Option<bool> {
 }
 
 impl Clock {
+    /// Whether the history has times, and an integer among them needs no conversion.
+    pub(crate) fn counts_nanoseconds(&self) -> bool {
+        self.has_times && matches!(self.scale, Some(Scale::Numbers(TimeUnit::Nanoseconds, _)))
+    }
+
     /// The time that a role gives, in nanoseconds.
     pub(crate) fn time(&mut self, slots: &Slots<'_>, role: Role, mapping: &Mapping) -> Parsed<Option<u64>> {
         let Some(cell) = slots.cell(role).filter(|cell| !cell.value.is_nil() && cell.value.as_name() != Some(""))

@@ -35,7 +35,7 @@ pub(crate) struct Cursor<'a> {
     pub(crate) ended: bool,
     /// The items of the collections that are open, innermost last. A collection moves its items out
     /// when it closes, so that it allocates exactly the memory that it needs.
-    pub(super) open_items: Vec<Datum>,
+    pub(crate) open_items: Vec<Datum>,
 }
 
 impl<'a> Cursor<'a> {

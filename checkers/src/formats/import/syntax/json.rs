@@ -114,9 +114,7 @@ fn cells(cursor: &mut Cursor<'_>, fields: &mut Fields, row: &mut Row) -> Parsed<
             return Ok(());
         }
         let value = if cursor.bytes.get(at) == Some(&b'"') && fields.repeats(field) {
-            let mut escaped = String::new();
-            let text = string(cursor, &mut escaped)?;
-            Datum::Str(fields.names.get(text.unwrap_or(&escaped)))
+            shared_string(cursor, &mut fields.names)?
         } else {
             datum(cursor, &mut fields.names, 1)?
         };
@@ -222,9 +220,7 @@ pub(crate) fn datum(cursor: &mut Cursor<'_>, names: &mut Names, depth: usize) ->
         b'{' => {
             let mut entries = Vec::new();
             object(cursor, |cursor| {
-                let mut escaped = String::new();
-                let name = string(cursor, &mut escaped)?;
-                let key = Datum::Str(names.get(name.unwrap_or(&escaped)));
+                let key = shared_string(cursor, names)?;
                 colon(cursor)?;
                 entries.push((key, datum(cursor, names, depth + 1)?));
                 Ok(())
@@ -275,6 +271,14 @@ fn number(cursor: &mut Cursor<'_>, start: usize) -> Parsed<Datum> {
         Some(number) if is_valid => Ok(number),
         _ => syntax_error(start, format!("`{text}` is not a JSON number\nhelp: put quotes around it")),
     }
+}
+
+/// Parses a string that is likely to repeat.
+#[inline]
+pub(crate) fn shared_string(cursor: &mut Cursor<'_>, names: &mut Names) -> Parsed<Datum> {
+    let mut escaped = String::new();
+    let text = string(cursor, &mut escaped)?;
+    Ok(Datum::Str(names.get(text.unwrap_or(&escaped))))
 }
 
 /// Parses a string. Returns it if it has no escapes, and otherwise decodes it into `escaped`.
