@@ -102,7 +102,13 @@ pub(crate) fn has_repeated_operation(history: &History<'_>, f: &str) -> bool {
 /// checked against the isolation levels, and so is a history in which a read returns a value that
 /// no write can have stored.
 pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
-    let mut groups: BTreeMap<(Option<&Datum>, &Datum), BTreeSet<&Datum>> = BTreeMap::new();
+    *workload.history.cache.is_long_fork.get_or_init(|| has_long_fork_shape(workload))
+}
+
+fn has_long_fork_shape(workload: &Workload<'_>) -> bool {
+    // Each group is stored under its smallest key.
+    let mut groups: BTreeMap<(Option<&Datum>, &Datum), Vec<&Datum>> = BTreeMap::new();
+    let mut grouped = BTreeSet::new();
     let mut invoked = BTreeSet::new();
     let mut acknowledged = BTreeSet::new();
     let mut failed = BTreeSet::new();
@@ -131,16 +137,20 @@ pub(crate) fn is_long_fork(workload: &Workload<'_>) -> bool {
             continue;
         }
 
-        let group: BTreeSet<&Datum> = all.iter().map(|(_, key, _)| *key).collect();
+        let mut group = Vec::from_iter(all.iter().map(|(_, key, _)| *key));
+        group.sort_unstable();
+        group.dedup();
+        let known = groups.entry((record.key(), group[0])).or_default();
+        if known.is_empty() && group.iter().all(|key| grouped.insert((record.key(), *key))) {
+            *known = group;
+        } else if *known != group {
+            return false;
+        }
         for (f, key, value) in all {
-            let key = (record.key(), key);
-            if f != "r"
-                || !(value.is_nil() || *value == one)
-                || *groups.entry(key).or_insert_with(|| group.clone()) != group
-            {
+            if f != "r" || !(value.is_nil() || *value == one) {
                 return false;
             }
-            read.extend((!value.is_nil()).then_some(key));
+            read.extend((!value.is_nil()).then_some((record.key(), key)));
         }
     }
 

@@ -59,6 +59,7 @@ pub(crate) struct Cache {
     pub(crate) models: OnceLock<Vec<&'static str>>,
     /// The address of the first vocabulary that all operations were found to fit.
     pub(crate) vocabulary: OnceLock<usize>,
+    pub(crate) is_long_fork: OnceLock<bool>,
     registers: OnceLock<Result<Registers, NotRegisters>>,
     transactions: OnceLock<Result<Option<TransactionHistory>, TransactionsError>>,
 }

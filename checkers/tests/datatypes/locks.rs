@@ -382,6 +382,23 @@ fn a_hundred_thousand_operations_need_no_search() {
     }
 }
 
+#[test]
+fn a_search_passes_many_indeterminate_operations_and_hides_no_violation() {
+    // An owner whose operations overlap needs the search.
+    let mut text =
+        "0 :invoke :acquire \"a\"\n1 :invoke :release \"a\"\n0 :ok :acquire \"a\"\n1 :ok :release \"a\"\n".to_owned();
+    for process in 2..300 {
+        for (f, end) in [("acquire", "ok"), ("release", "info")] {
+            text += &format!("{process} :invoke :{f} \"c{process}\"\n{process} :{end} :{f} \"c{process}\"\n");
+        }
+    }
+    let judgement = |text: &str| verdict(&read(text), "mutex", &CheckOptions::default()).judgement;
+    assert_eq!(judgement(&text), Judgement::Holds);
+
+    text += "0 :invoke :acquire \"a\"\n0 :ok :acquire \"a\"\n1 :invoke :acquire \"b\"\n1 :ok :acquire \"b\"\n";
+    assert_ne!(judgement(&text), Judgement::Holds);
+}
+
 /// Whether the acquires have an order that respects real time and in which tokens increase.
 fn tokens_rise(recording: &Recording) -> bool {
     let operations = recording.operations().unwrap().all;

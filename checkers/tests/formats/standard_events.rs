@@ -1,7 +1,7 @@
 //! Tests that the fast reader of standard events returns the records and the errors of the general reader.
 
-use hearsay_checkers::Recording;
 use hearsay_checkers::import::{ImportOptions, read_recording};
+use hearsay_checkers::record::Recording;
 
 /// The fast reader starts after the sample of the first 10,000 rows.
 const SAMPLED_OPERATIONS: usize = 5_010;

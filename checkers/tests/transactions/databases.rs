@@ -3,7 +3,7 @@
 
 use crate::support::database::{Isolation, Op, Shape, Txn, draw, history, simulate};
 use hearsay_checkers::transactions::{Analysis, Anomaly, Level, Scope, analyse};
-use hearsay_checkers::{CheckOptions, Judgement, Outcome, anomaly_svg};
+use hearsay_checkers::{Case, CheckOptions, Judgement, Outcome, anomaly_svg, judge};
 
 const SHAPE: Shape = Shape {
     isolation: Isolation::Serializable,
@@ -35,6 +35,21 @@ fn a_serializable_database_satisfies_every_level() {
             }
             assert_eq!((analysis.strongest(), analysis.findings), (vec![Level::StrictSerializable], vec![]));
         }
+    }
+}
+
+#[test]
+fn a_long_history_with_late_replies_satisfies_each_level_alone() {
+    let mut txns = simulate(Shape { lists: false, transactions: 2_000, keys: 10, writes_per_key: 20, ..SHAPE });
+    let mut seed = 1;
+    for (process, txn) in txns.iter_mut().enumerate() {
+        txn.process = process;
+        txn.completed += draw(&mut seed, 40) as u64;
+    }
+
+    let case = Case { transactions: Some(history(&txns, false)), ..Case::default() };
+    for verdict in judge(&case, &Level::ALL.map(Level::name), &CheckOptions::default()).unwrap() {
+        assert_eq!(verdict.judgement, Judgement::Holds, "{}: {:?}", verdict.checker, verdict.explanation);
     }
 }
 

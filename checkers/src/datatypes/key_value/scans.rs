@@ -25,6 +25,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use super::key_changes::{Change, KeyChanges};
 use super::scanned_siblings::{Replacements, siblings_of};
 use crate::checker::read_results::is_read;
 use crate::checker::semantics::Semantics;
@@ -56,24 +57,6 @@ const DELETE_RANGE: &str = "delete-range";
 static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
     matches!(op.f(), "scan" | "write" | "delete" | DELETE_RANGE) || is_read(op.f())
 })]);
-
-/// A write or delete that may have taken effect.
-struct Change<'o, 'r> {
-    operation: &'o PairedOperation<'r>,
-    /// The written value, or `None` for a delete.
-    value: Option<&'r Datum>,
-}
-
-impl Change<'_, '_> {
-    fn is_acknowledged_before(&self, position: u32) -> bool {
-        self.operation.is_ok() && self.operation.ended < Some(position)
-    }
-
-    /// Whether the change ended before `position`.
-    fn ended_before(&self, position: u32) -> bool {
-        self.operation.ended.is_some_and(|ended| ended < position)
-    }
-}
 
 /// A violation: its kind, the scan, and the change that the scan contradicts.
 struct Violation<'o, 'r> {
@@ -151,15 +134,15 @@ pub(crate) fn check(history: &History<'_>, options: &CheckOptions, semantics: &S
                     violations.extend(values.iter().find_map(check));
                 }
                 None => {
-                    absent += u64::from(!changes.is_empty());
+                    absent += u64::from(!changes.all.is_empty());
                     let is_removed = |value| match &replacements {
                         Some(replacements) => replacements.replacement(key, value, scan).is_some(),
                         None => check_row_value(scan, key, value, changes, ended, options.siblings)
                             .is_some_and(|violation| violation.change.is_some()),
                     };
                     has_deleted_row =
-                        has_deleted_row || changes.iter().rev().find_map(|it| it.value).is_some_and(is_removed);
-                    violations.extend(find_surviving_write(changes, scan.began, ended).map(|write| Violation {
+                        has_deleted_row || changes.all.iter().rev().find_map(|it| it.value).is_some_and(is_removed);
+                    violations.extend(changes.surviving_write(scan.began, ended).map(|write| Violation {
                         kind: "missing",
                         scan,
                         change: Some(write.operation),
@@ -170,7 +153,7 @@ pub(crate) fn check(history: &History<'_>, options: &CheckOptions, semantics: &S
             if violations.len() == earlier
                 && let Some(replacements) = replacements.as_ref()
             {
-                violations.extend(check_siblings(scan, key, values.unwrap_or_default(), changes, replacements));
+                violations.extend(check_siblings(scan, key, values.unwrap_or_default(), &changes.all, replacements));
             }
         }
 
@@ -214,7 +197,7 @@ pub(crate) fn check(history: &History<'_>, options: &CheckOptions, semantics: &S
 }
 
 /// Groups the writes and deletes that may have taken effect by key.
-fn group_changes_by_key<'o, 'r>(operations: &'o [PairedOperation<'r>]) -> BTreeMap<&'r str, Vec<Change<'o, 'r>>> {
+fn group_changes_by_key<'o, 'r>(operations: &'o [PairedOperation<'r>]) -> BTreeMap<&'r str, KeyChanges<'o, 'r>> {
     let mut changes_by_key: BTreeMap<&str, Vec<Change<'_, '_>>> = BTreeMap::new();
     for operation in operations {
         let Some(key) = operation.key().and_then(Datum::as_name) else { continue };
@@ -233,24 +216,11 @@ fn group_changes_by_key<'o, 'r>(operations: &'o [PairedOperation<'r>]) -> BTreeM
             changes.push(Change { operation, value: None });
         }
     }
-    changes_by_key
+    changes_by_key.into_iter().map(|(key, changes)| (key, KeyChanges::new(changes))).collect()
 }
 
 fn deleted_range<'r>(delete: &PairedOperation<'r>) -> Option<RangeInclusive<&'r str>> {
     Some(delete.key()?.as_name()?..=delete.argument().as_name()?).filter(|range| !range.is_empty())
-}
-
-/// Finds a write acknowledged before `began` that no delete can have removed by `ended`.
-fn find_surviving_write<'c, 'o, 'r>(
-    changes: &'c [Change<'o, 'r>],
-    began: u32,
-    ended: u32,
-) -> Option<&'c Change<'o, 'r>> {
-    changes.iter().filter(|change| change.value.is_some()).find(|write| {
-        let survives =
-            |delete: &Change<'_, '_>| delete.ended_before(write.operation.began) || delete.operation.began > ended;
-        write.is_acknowledged_before(began) && changes.iter().filter(|change| change.value.is_none()).all(survives)
-    })
 }
 
 /// Counts the violations by kind and explains the first of each kind.
@@ -308,22 +278,19 @@ fn check_row_value<'o, 'r>(
     scan: &'o PairedOperation<'r>,
     key: &str,
     value: &Datum,
-    changes: &[Change<'o, 'r>],
+    changes: &KeyChanges<'o, 'r>,
     ended: u32,
     siblings: bool,
 ) -> Option<Violation<'o, 'r>> {
     // If several writes have the value, the one that ended last is the last to be overwritten.
-    let writes = changes.iter().filter(|change| change.value == Some(value) && change.operation.began < ended);
-    let Some(written) = writes.max_by_key(|write| write.operation.ended.unwrap_or(u32::MAX)) else {
+    let Some(written) = changes.last_to_end(Some(value), ended) else {
         let description = format!("returned {key} = {value}, but no client had written that value to the key");
         return Some(Violation { kind: "unwritten", scan, change: None, description });
     };
     if siblings {
         return None;
     }
-    let newer = changes
-        .iter()
-        .find(|change| change.is_acknowledged_before(scan.began) && written.ended_before(change.operation.began))?;
+    let newer = changes.between(written.operation.ended?, scan.began).next()?;
     let is_delete = newer.value.is_none();
     let (kind, verb) = if is_delete { ("resurrected", "deleted") } else { ("stale", "overwritten") };
     let description = format!("returned {key} = {value}, which was {verb} before the scan began");

@@ -7,6 +7,11 @@ use crate::search::frontier::{Called, Effect, Ended, Limits, SearchHints, Sequen
 use crate::verdict::budget::Budget;
 use crate::verdict::reason::Inconclusive;
 
+/// With more indeterminate calls, a first search assumes that none of them takes effect late.
+const OPEN_CALLS_MAX: usize = 8;
+/// An effect is late if this many other calls have begun since its own call.
+const LATE_CALLS: usize = 32;
+
 /// The sequential specification of a lock or semaphore, against which the search tests orders.
 struct Lock {
     rules: Rules,
@@ -88,8 +93,28 @@ pub(super) fn search(
     };
     let relevant: Vec<usize> = (0..lock_ops.all.len()).filter(|at| is_relevant(&&lock_ops.all[*at])).collect();
     let calls: Vec<Called<LockCall>> = relevant.iter().map(|at| called(&lock_ops.all[*at])).collect();
-    match explore(&Lock { rules, is_shared }, &[Vec::new()], &calls, Limits { budget }, SearchHints::default()).ended {
+    let lock = Lock { rules, is_shared };
+    let run = |calls: &[Called<LockCall>]| {
+        explore(&lock, &[Vec::new()], calls, Limits { budget }, SearchHints::default()).ended
+    };
+    let is_hard = calls.iter().filter(|called| called.ended.is_none()).count() > OPEN_CALLS_MAX;
+    if is_hard && matches!(run(&without_late_effects(&calls)), Ended::Linearizable) {
+        return Ended::Linearizable;
+    }
+    match run(&calls) {
         Ended::Impossible(failed) => Ended::Impossible(relevant[failed]),
         other => other,
     }
+}
+
+/// Limits the time in which each indeterminate call may take effect, which makes the search much smaller. An order of the
+/// result is also an order of `calls`.
+fn without_late_effects(calls: &[Called<LockCall>]) -> Vec<Called<LockCall>> {
+    let mut limited = Vec::with_capacity(calls.len());
+    for (at, called) in calls.iter().enumerate() {
+        let deadline = calls.get(at + LATE_CALLS).map(|later| later.began.max(called.began));
+        let optional = called.ended.is_none() && deadline.is_some();
+        limited.push(Called { call: called.call, began: called.began, ended: called.ended.or(deadline), optional });
+    }
+    limited
 }

@@ -387,6 +387,12 @@ impl<'a> LevelChecker<'a> {
             return found;
         }
 
+        let is_strictest = scope == Scope::RealTime && class == Cycles::Any;
+        let is_long = self.history.transactions().len() > UNGUIDED_TRANSACTIONS_MAX;
+        if is_long && !is_strictest && self.has_real_time_order(class, scope, options) {
+            return Found::Nothing;
+        }
+
         let search = Search::new(self.history, &self.observed, graph, scope_mask(scope), class);
         match search.run(options) {
             search::Outcome::Order(_) => Found::Nothing,
@@ -405,6 +411,34 @@ impl<'a> LevelChecker<'a> {
                 ))
             }
         }
+    }
+
+    /// Whether an order that also respects real time proves the level. Real time rules out most dead ends of the search.
+    fn has_real_time_order(&self, class: Cycles, scope: Scope, options: &CheckOptions) -> bool {
+        if !self.history.is_timed() {
+            return false;
+        }
+        let (mut extra, nodes) = self.scope_edges(Scope::RealTime);
+        let transactions = self.history.transactions().len() as u32;
+        let graph = |extra: &[Edge]| Graph::new(transactions, nodes, &[&self.lists.edges, &self.reads_from, extra]);
+        let mask = class_mask(Cycles::Any, Scope::RealTime);
+        let direct = graph(&extra);
+        if !direct.components(mask & !RW, Rule::Any).is_empty() {
+            return false;
+        }
+        extra.extend(self.derive(Scope::RealTime, &direct, mask & !(RW | WW), options).edges);
+        drop(direct);
+
+        let graph = graph(&extra);
+        let snapshots = if class == Cycles::OneRw { Cycles::Nonadjacent } else { class };
+        let is_possible =
+            |class: &Cycles| graph.components(class_mask(*class, Scope::RealTime), cycles::rule(*class)).is_empty();
+        // The caller's own search covers its class within real time.
+        let classes = if scope == Scope::RealTime { &[Cycles::Any][..] } else { &[Cycles::Any, snapshots] };
+        classes.iter().copied().find(is_possible).is_some_and(|class| {
+            let search = Search::new(self.history, &self.observed, &graph, scope_mask(Scope::RealTime), class);
+            matches!(search.run(options), search::Outcome::Order(_))
+        })
     }
 
     /// Searches for a cycle with at most one rw edge, after ordering some appends that no other
@@ -654,6 +688,9 @@ impl<'a> LevelChecker<'a> {
 
 /// The maximum number of version orders that the causal axiom may infer.
 const INFERRED_MAX: usize = 50_000_000;
+
+/// In a longer history, the search for an order first tries to follow real time.
+const UNGUIDED_TRANSACTIONS_MAX: usize = 100;
 
 /// The number of passes over the history that the search for a short cycle may always make.
 const MIN_PASSES: u64 = 20;
