@@ -9,6 +9,7 @@ use hearsay_checkers::gossip::LostTime;
 use serde::{Deserialize, Serialize};
 
 use super::Overload;
+use super::periods::{Period, Periods};
 use crate::store::{RunDirectory, StoreError, load_json, write_json};
 
 const FILE: &str = "delays.json";
@@ -22,28 +23,11 @@ pub(crate) const BACKLOG_MAX: u64 = 2 * SECOND;
 /// A request may time out if more than this percentage of its time is lost.
 pub(crate) const DISTURBING_PERCENT: u64 = 25;
 
-/// A period in which the run could not use all of the time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Period {
-    from: u64,
-    to: u64,
-    /// The unusable part of the period. A stall loses all of it.
-    lost: u64,
-}
-
-impl Period {
-    fn lost_in(&self, window: &Range<u64>) -> u64 {
-        let overlap = self.to.min(window.end).saturating_sub(self.from.max(window.start));
-        let length = self.to.saturating_sub(self.from).max(1);
-        (u128::from(overlap) * u128::from(self.lost.min(length)) / u128::from(length)) as u64
-    }
-}
-
 /// The delays of a run. The default is a run that was never delayed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Delays {
-    periods: Vec<Period>,
+    periods: Periods,
     /// The time at which the run ended, or at which a node's exit began to end it.
     pub ended: u64,
     /// Whether a deadline reached its longest extension before the nodes had their full time.
@@ -56,18 +40,19 @@ pub struct Delays {
 impl Delays {
     /// Records that `lost` nanoseconds of a period were unusable.
     pub fn add(&mut self, period: Range<u64>, lost: u64) {
-        self.periods.extend((lost > 0).then_some(Period { from: period.start, to: period.end, lost }));
+        if lost > 0 {
+            self.periods.insert(Period { from: period.start, to: period.end, lost });
+        }
     }
 
     /// Returns the unusable time in a window.
     pub fn lost(&self, window: Range<u64>) -> u64 {
-        let lost = self.periods.iter().map(|period| period.lost_in(&window)).fold(0, u64::saturating_add);
-        lost.min(window.end.saturating_sub(window.start))
+        self.periods.lost_in(&window)
     }
 
     /// Makes all times relative to `origin`, and discards the earlier delays.
     pub fn restart_at(&mut self, origin: u64) {
-        for it in std::mem::take(&mut self.periods) {
+        for it in Vec::from(std::mem::take(&mut self.periods)) {
             self.add(it.from.saturating_sub(origin)..it.to.saturating_sub(origin), it.lost_in(&(origin..u64::MAX)));
         }
         self.ended = self.ended.saturating_sub(origin);
@@ -95,7 +80,7 @@ impl Delays {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.periods.is_empty() && !self.extension_exhausted && self.overload.is_none()
+        self.onset().is_none() && !self.extension_exhausted && self.overload.is_none()
     }
 
     /// Returns whether the machine was overloaded at unknown times, because the run stored only the summary.
@@ -110,7 +95,7 @@ impl Delays {
 
     /// Returns the start of the first delay.
     pub(crate) fn onset(&self) -> Option<u64> {
-        self.periods.iter().map(|period| period.from).min()
+        self.periods.first().map(|period| period.from)
     }
 
     /// Returns whether the delays can have made a request or a message of this period time out.
@@ -127,7 +112,7 @@ impl Delays {
             let window = period.from.saturating_add(TIMER_MIN)..=period.to.saturating_add(reaction);
             period.lost >= period.to.saturating_sub(period.from).max(TIMER_MIN) && window.contains(&time)
         };
-        self.periods.iter().any(is_recent_stall)
+        self.periods.near(&(time.saturating_sub(REACTION_MAX)..time)).iter().any(is_recent_stall)
             || self.lost(time.saturating_sub(REACTION_MAX)..time) >= REACTION_MAX / 4 * 3
     }
 }

@@ -10,6 +10,7 @@ mod migrate;
 pub(crate) mod observation;
 pub(crate) mod outcome;
 pub mod overload;
+mod periods;
 pub(crate) mod problem;
 pub(crate) mod reply_error;
 pub(crate) mod resources;
