@@ -384,18 +384,20 @@ fn a_hundred_thousand_operations_need_no_search() {
 
 #[test]
 fn a_search_passes_many_indeterminate_operations_and_hides_no_violation() {
+    let event = |process: u64, kind: &str, f: &str, owner: u64| format!("{process} :{kind} :{f} {{:client {owner}}}\n");
+    let call =
+        |process: u64, end: &str, f: &str| event(process, "invoke", f, process) + &event(process, end, f, process);
+
     // An owner whose operations overlap needs the search.
-    let mut text =
-        "0 :invoke :acquire \"a\"\n1 :invoke :release \"a\"\n0 :ok :acquire \"a\"\n1 :ok :release \"a\"\n".to_owned();
+    let mut text = event(0, "invoke", "acquire", 0) + &event(1, "invoke", "release", 0);
+    text += &(event(0, "ok", "acquire", 0) + &event(1, "ok", "release", 0));
     for process in 2..300 {
-        for (f, end) in [("acquire", "ok"), ("release", "info")] {
-            text += &format!("{process} :invoke :{f} \"c{process}\"\n{process} :{end} :{f} \"c{process}\"\n");
-        }
+        text += &(call(process, "ok", "acquire") + &call(process, "info", "release"));
     }
     let judgement = |text: &str| verdict(&read(text), "mutex", &CheckOptions::default()).judgement;
     assert_eq!(judgement(&text), Judgement::Holds);
 
-    text += "0 :invoke :acquire \"a\"\n0 :ok :acquire \"a\"\n1 :invoke :acquire \"b\"\n1 :ok :acquire \"b\"\n";
+    text += &(call(0, "ok", "acquire") + &call(1, "ok", "acquire"));
     assert_ne!(judgement(&text), Judgement::Holds);
 }
 

@@ -71,7 +71,7 @@ fn a_long_history_infers_violations_that_each_model_also_finds_alone() {
         events[..2],
         [CheckEvent::Began("linearizable"), CheckEvent::Ended("linearizable", Judgement::Violated)]
     );
-    assert!(!events.contains(&CheckEvent::Began("sequential")), "{events:?}");
+    assert!(!events.contains(&CheckEvent::Began("causal-memory")), "{events:?}");
 
     for inferred in lattice.verdicts().iter().filter(|verdict| verdict.judgement == Judgement::Violated) {
         let alone = judge(&case, &[&inferred.checker], &CheckOptions::default()).unwrap().remove(0);
