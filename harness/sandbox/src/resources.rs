@@ -19,7 +19,8 @@ use crate::overload::nanoseconds;
 use crate::process::Nodes;
 
 const INTERVAL_MIN: Duration = Duration::from_millis(500);
-/// A pause is this many times as long as the round before it, so that a large cluster costs little CPU time.
+/// A pause is this many times the CPU time of the round before it, so that a large cluster costs little. Elapsed time would
+/// leave a busy machine without samples.
 const PAUSE_PER_ROUND: u32 = 50;
 /// A pause is at least this fraction of the run so far, so that a long run has a small file.
 const PAUSES_PER_RUN: u32 = 1_000;
@@ -42,11 +43,12 @@ impl Sampler {
             let mut cost = Duration::ZERO;
             while stop.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
                 let time = load_began.elapsed();
+                let used = thread_cpu_time();
                 if sample_all(&nodes, nanoseconds(time)).iter().any(|sample| file.append(sample).is_err()) {
                     return;
                 }
-                // A single slow round has usually waited for a lock or for the CPU.
-                let previous_cost = std::mem::replace(&mut cost, load_began.elapsed() - time);
+                // A single costly round does not lengthen the pause.
+                let previous_cost = std::mem::replace(&mut cost, thread_cpu_time().saturating_sub(used));
                 pause = INTERVAL_MIN.max(cost.min(previous_cost) * PAUSE_PER_ROUND).max(time / PAUSES_PER_RUN);
             }
         };
@@ -62,6 +64,10 @@ impl Drop for Sampler {
             _ = thread.join();
         }
     }
+}
+
+fn thread_cpu_time() -> Duration {
+    ClockId::CLOCK_THREAD_CPUTIME_ID.now().map(Duration::from).unwrap_or_default()
 }
 
 /// Identifies the network namespace of a process or thread. Unlike `ns/net`, this needs no right to trace it.
