@@ -1,6 +1,6 @@
 //! Tests that the fast reader of standard events returns the records and the errors of the general reader.
 
-use hearsay_checkers::import::{ImportOptions, read_recording};
+use hearsay_checkers::import::{ImportError, ImportOptions, read_recording};
 use hearsay_checkers::record::Recording;
 
 /// The fast reader starts after the sample of the first 10,000 rows.
@@ -48,7 +48,7 @@ const JSON_EDITS: &[(&str, &str)] = &[
 ];
 
 /// Reads a history in which one operation after the sample is edited.
-fn read(event: &str, (usual, unusual): (&str, &str), line_end: &str) -> Result<Recording, String> {
+fn read(event: &str, (usual, unusual): (&str, &str), line_end: &str) -> Result<Recording, ImportError> {
     let mut text = String::new();
     for index in 0..2 * (SAMPLED_OPERATIONS + 10) {
         let operation = index / 2;
@@ -57,7 +57,7 @@ fn read(event: &str, (usual, unusual): (&str, &str), line_end: &str) -> Result<R
         text += &if operation == SAMPLED_OPERATIONS { line.replace(usual, unusual) } else { line };
         text += line_end;
     }
-    read_recording(text.as_bytes(), &ImportOptions::default()).map_err(|error| error.to_string())
+    read_recording(text.as_bytes(), &ImportOptions::default())
 }
 
 #[test]
@@ -68,8 +68,12 @@ fn unusual_events_are_read_as_the_general_reader_reads_them() {
             let fast = read(event, edit, "\n");
             // The fast reader declines an event if a space follows the previous one.
             let general = read(event, edit, " \n");
-            assert_eq!(fast.as_ref().err(), general.as_ref().err(), "{edit:?}");
-            assert!(fast == general, "{edit:?}");
+            assert_eq!(
+                fast.as_ref().map_err(ToString::to_string).err(),
+                general.as_ref().map_err(ToString::to_string).err(),
+                "{edit:?}"
+            );
+            assert!(fast.as_ref().ok() == general.as_ref().ok(), "{edit:?}");
             errors += usize::from(fast.is_err());
         }
         assert!(errors > 0 && errors < edits.len() - 3, "{errors} edits of {event} are invalid");

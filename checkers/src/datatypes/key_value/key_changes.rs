@@ -44,7 +44,7 @@ impl<'o, 'r> KeyChanges<'o, 'r> {
         KeyChanges { all, latest }
     }
 
-    /// Of the changes to `value` that began before `position`, returns the one that ended last.
+    /// Returns the change that ended last, among the changes to `value` that began before `position`.
     pub(super) fn last_to_end(&self, value: Option<&Datum>, position: u32) -> Option<Change<'o, 'r>> {
         let latest: &BTreeMap<Option<&Datum>, _> = &self.latest;
         let same: &Vec<Change<'o, 'r>> = latest.get(&value)?;
