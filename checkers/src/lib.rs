@@ -59,88 +59,59 @@
 //!
 //! # Source layout
 //!
-//! Each directory imports only from the directories above it in this table.
+//! This crate joins three others:
 //!
-//! | Directory | Contents |
-//! |---|---|
-//! | `util` | Hash tables, partial orders and text formatting |
-//! | `history` | The `History` that every model reads, and its sources |
-//! | `verdict` | Verdicts, reasons, options and budgets |
-//! | `checker` | The interface that every model implements, and code that models share |
-//! | `search` | The generic linearizability search, and the `Model` trait |
-//! | `registers` | Session, causal and linearizability models |
-//! | `transactions` | Isolation levels |
-//! | `datatypes` | Sets, counters, queues, locks, logs, banks and broadcasts |
-//! | `cluster` | Availability, convergence and other properties of a cluster's run |
-//! | `gossip` | Membership, broadcast and convergence, from polls of each node's local state |
-//! | `durability` | The comparison of a run's final reads with its acknowledged writes |
-//! | `selection` | The registry, and the choice of models for a history |
-//! | `opportunities` | Counts of the situations in which a model could have been violated |
-//! | `formats` | Import and export |
-//! | `stream` | Checks of histories that are too large to keep as records |
-//! | `render` | SVG diagrams |
+//! - [`hearsay_history`] has the [`History`] that every model reads, and decides what its operations mean.
+//! - [`hearsay_models`] has the models, and selects those that apply to a history.
+//! - [`hearsay_import`] reads files. It asks the models only whether they understand the functions of a file.
 
-mod checker;
-mod cluster;
-mod datatypes;
-mod durability;
-mod formats;
-pub mod gossip;
-mod history;
-mod opportunities;
-mod registers;
-mod render;
-pub mod search;
-mod selection;
+pub mod dsl;
+pub mod export;
+pub mod jepsen_store;
 pub mod stream;
-pub mod transactions;
-mod util;
-mod verdict;
 
-#[cfg(test)]
-use hearsay_soak as soak;
-
-pub use checker::Checker;
-pub use checker::case::{Case, DotLog, FaultWindow, FinalEntry, FinalNode, FinalState, Gossip, Phase, SecondExchange};
-pub use checker::per_key::has_nothing_to_judge;
-pub use checker::properties::{Needs, OrderOfWrites, Properties, RefutedBy, Timing};
-pub use checker::semantics::{ClockFault, Semantics};
-pub use checker::vocabulary::Misfit;
-pub use cluster::availability::check as check_availability;
-pub use cluster::final_state::READ_DIFFERS;
-pub use datatypes::locks::fenced_lock::doubt_fencing_tokens;
-pub use durability::{LOSS_KINDS, has_complete_final_polls, lost_writes};
-pub use formats::{dsl, export, import, jepsen_store};
-pub use history::History;
-pub use history::builder::{HistoryBuilder, HistoryError};
-pub use history::event::{Event, EventType, Function, Items, OpIndex, Operation, Outcome, ProcessId, RunHistory};
-pub use history::jsonl::{ReadError, read_jsonl};
-pub use history::recording as record;
-pub use history::recording::interpretation::NilReads;
-pub use history::siblings::{SIBLINGS_MARKER, encode_siblings};
-pub use history::versions::ReportedVersions;
-pub use opportunities::{Opportunities, Opportunity, opportunities};
-pub use registers::atomicity::staleness::figures::{ReadCounts, Staleness, Visibility};
-pub use registers::atomicity::staleness::{STALENESS, check_staleness, measure_staleness};
-pub use render::anomaly::anomaly_svg;
-pub use render::timeline::{timeline_svg, verdicts_svg, violation_svg};
-pub use search::model;
-pub use selection::aliases::model_aliases;
-pub use selection::applicable::{applicable, closest_model, models_for, models_of};
-pub use selection::check::judge;
-pub use selection::lattice::{Lattice, Standing, implies, strongest, strongest_by};
-pub use selection::linearization;
-pub use selection::linearization::linearizations;
-pub use selection::readings::shared_verdict;
-pub use selection::register_models::{REGISTER_MODELS, RegisterModel};
-pub use selection::registry::{UnknownChecker, checkers, find};
-pub use selection::sessions::{depends_on_sessions, judge_with_semantics};
-pub use selection::vocabularies::{declares_its_functions, have_same_functions};
-pub use util::suggest::nearest;
-pub use verdict::budget::{Budget, Stop, StopFn};
-pub use verdict::edge::Edge;
-pub use verdict::observer::{CheckEvent, Observer};
-pub use verdict::options::{AvailabilityBounds, CheckOptions, DataOptions, GossipBounds};
-pub use verdict::reason::Reason;
-pub use verdict::witness::Linearization;
-pub use verdict::{Judgement, KindCount, Verdict};
+pub use hearsay_models::checker::Checker;
+pub use hearsay_models::checker::case::{Case, DotLog, FaultWindow, FinalEntry, FinalNode, FinalState, Gossip, Phase, SecondExchange};
+pub use hearsay_models::checker::per_key::has_nothing_to_judge;
+pub use hearsay_models::checker::properties::{Needs, OrderOfWrites, Properties, RefutedBy, Timing};
+pub use hearsay_models::checker::semantics::{ClockFault, Semantics};
+pub use hearsay_models::checker::vocabulary::Misfit;
+pub use hearsay_models::cluster::availability::check as check_availability;
+pub use hearsay_models::cluster::final_state::READ_DIFFERS;
+pub use hearsay_models::datatypes::locks::fenced_lock::doubt_fencing_tokens;
+pub use hearsay_models::durability::{LOSS_KINDS, has_complete_final_polls, lost_writes};
+pub use hearsay_import as import;
+pub use hearsay_models::{gossip, search, transactions};
+pub use hearsay_history::History;
+pub use hearsay_history::builder::{HistoryBuilder, HistoryError};
+pub use hearsay_history::event::{Event, EventType, Function, Items, OpIndex, Operation, Outcome, ProcessId, RunHistory};
+pub use hearsay_history::jsonl::{ReadError, read_jsonl};
+pub use hearsay_history::recording as record;
+pub use hearsay_history::recording::interpretation::NilReads;
+pub use hearsay_history::siblings::{SIBLINGS_MARKER, encode_siblings};
+pub use hearsay_history::versions::ReportedVersions;
+pub use hearsay_models::opportunities::{Opportunities, Opportunity, opportunities};
+pub use hearsay_models::registers::atomicity::staleness::figures::{ReadCounts, Staleness, Visibility};
+pub use hearsay_models::registers::atomicity::staleness::{STALENESS, check_staleness, measure_staleness};
+pub use hearsay_models::render::anomaly::anomaly_svg;
+pub use hearsay_models::render::timeline::{timeline_svg, verdicts_svg, violation_svg};
+pub use hearsay_models::search::model;
+pub use hearsay_models::selection::aliases::model_aliases;
+pub use hearsay_models::selection::applicable::{applicable, closest_model, models_for, models_of};
+pub use hearsay_models::selection::check::judge;
+pub use hearsay_models::selection::lattice::{Lattice, Standing, implies, strongest, strongest_by};
+pub use hearsay_models::selection::linearization;
+pub use hearsay_models::selection::linearization::linearizations;
+pub use hearsay_models::selection::readings::shared_verdict;
+pub use hearsay_models::selection::register_models::{REGISTER_MODELS, RegisterModel};
+pub use hearsay_models::selection::registry::{UnknownChecker, checkers, find};
+pub use hearsay_models::selection::sessions::{depends_on_sessions, judge_with_semantics};
+pub use hearsay_models::selection::vocabularies::{declares_its_functions, have_same_functions};
+pub use hearsay_support::suggest::nearest;
+pub use hearsay_models::verdict::budget::{Budget, Stop, StopFn};
+pub use hearsay_models::verdict::edge::Edge;
+pub use hearsay_models::verdict::observer::{CheckEvent, Observer};
+pub use hearsay_models::verdict::options::{AvailabilityBounds, CheckOptions, DataOptions, GossipBounds};
+pub use hearsay_models::verdict::reason::Reason;
+pub use hearsay_models::verdict::witness::Linearization;
+pub use hearsay_models::verdict::{Judgement, KindCount, Verdict};

@@ -11,7 +11,7 @@ const FILE_SEPARATOR: u8 = 0x0c;
 ///
 /// Errors are expected. The fuzzer looks for panics, hangs and excessive allocations.
 pub fn read(bytes: &[u8], format: Format) {
-    let _ = Format::guess(bytes);
+    let _ = hearsay_checkers::import::guess_format(bytes);
     let mut parts: Vec<&[u8]> = bytes.splitn(3, |byte| *byte == FILE_SEPARATOR).collect();
     let mut files: Vec<(&str, &mut dyn std::io::Read)> =
         ["a", "b", "c"].into_iter().zip(&mut parts).map(|(name, part)| (name, part as _)).collect();

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::events::{Events, Processes};
-use crate::history::event::{EventType, Function};
+use hearsay_history::event::{EventType, Function};
 
 /// The maximum number of writes of a value that a counterexample can have.
 const WRITES_MAX: usize = 64;

@@ -3,9 +3,9 @@
 //! A *process* is a client that performs one operation at a time. Its operations form a *session*,
 //! which an indeterminate operation ends.
 
-use crate::history::event::{EventType, Function, OpIndex, ProcessId};
-use crate::history::recording::clients::ByProcess;
-use crate::history::registers::Sessions;
+use hearsay_history::event::{EventType, Function, OpIndex, ProcessId};
+use hearsay_history::recording::clients::ByProcess;
+use hearsay_history::registers::Sessions;
 
 /// An event on a register.
 #[derive(Clone, Copy, Debug)]

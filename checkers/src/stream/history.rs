@@ -5,18 +5,18 @@
 
 use std::io::Read;
 
-use crate::formats::import::fields::functions::is_cas;
-use crate::formats::import::options::Settings;
-use crate::formats::import::ordered::{FileSummary, Sample, read_records};
-use crate::history::History;
-use crate::history::event::EventType;
-use crate::history::ignorable::IGNORABLE;
-use crate::history::paired::Source;
-use crate::history::recording::datum::Datum;
-use crate::history::recording::{Reading, Record};
-use crate::history::sources::StreamBuilder;
-use crate::selection::applicable::select;
-use crate::selection::promised::has_lin_kv_error;
+use hearsay_import::fields::functions::is_cas;
+use hearsay_import::options::Settings;
+use hearsay_import::ordered::{FileSummary, Sample, read_records};
+use hearsay_history::History;
+use hearsay_history::event::EventType;
+use hearsay_history::ignorable::IGNORABLE;
+use hearsay_history::paired::Source;
+use hearsay_history::recording::datum::Datum;
+use hearsay_history::recording::{Reading, Record};
+use hearsay_history::sources::StreamBuilder;
+use hearsay_models::selection::applicable::select;
+use hearsay_models::selection::promised::has_lin_kv_error;
 
 /// The peak memory of a check as a multiple of its history. `cargo bench -p hearsay-checkers --bench
 /// large -- --limits` compares the resulting limits with the measured peaks.

@@ -12,28 +12,28 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 
 use super::events::{Events, RegisterEvent};
-use crate::checker::shape::is_composite;
-use crate::formats::import::error::ImportError;
-use crate::formats::import::options::Settings;
-use crate::formats::import::ordered::{Declined, FileSummary, read_records};
-use crate::history::History;
-use crate::history::empty_reads::{ReadEvidence, is_nil_read};
-use crate::history::event::{EventType, Function, ProcessId};
-use crate::history::paired::Source;
-use crate::history::recording::Record;
-use crate::history::recording::clients::ByProcess;
-use crate::history::recording::conditions::is_conditional;
-use crate::history::recording::datum::Datum;
-use crate::history::recording::pairing::{
+use hearsay_models::checker::shape::is_composite;
+use hearsay_import::error::ImportError;
+use hearsay_import::options::Settings;
+use hearsay_import::ordered::{Declined, FileSummary, read_records};
+use hearsay_history::History;
+use hearsay_history::empty_reads::{ReadEvidence, is_nil_read};
+use hearsay_history::event::{EventType, Function, ProcessId};
+use hearsay_history::paired::Source;
+use hearsay_history::recording::Record;
+use hearsay_history::recording::clients::ByProcess;
+use hearsay_history::recording::conditions::is_conditional;
+use hearsay_history::recording::datum::Datum;
+use hearsay_history::recording::pairing::{
     ClientState, Step, in_flight_note, overlap_error, require_same_function, reused_note,
 };
-use crate::history::registers::NO_KEY;
-use crate::history::siblings::SIBLINGS_MARKER;
-use crate::history::sources::StreamBuilder;
-use crate::history::versions::ReportedVersions;
-use crate::selection::promised::has_lin_kv_error;
-use crate::util::hash::Interner;
-use crate::util::text::capitalized;
+use hearsay_history::registers::NO_KEY;
+use hearsay_history::siblings::SIBLINGS_MARKER;
+use hearsay_history::sources::StreamBuilder;
+use hearsay_history::versions::ReportedVersions;
+use hearsay_models::selection::promised::has_lin_kv_error;
+use hearsay_history::util::hash::Interner;
+use hearsay_history::util::text::capitalized;
 
 /// The properties of a file that require reading all of it.
 #[derive(Debug, Default)]

@@ -39,17 +39,16 @@ use std::io::{self, Read};
 use hearsay_support::sizes::format_size;
 use thiserror::Error;
 
-use crate::formats::import;
-use crate::formats::import::error::ImportError;
-use crate::formats::import::options::{ImportOptions, Settings};
-use crate::formats::import::ordered::{Declined, read_sample};
-use crate::history::recording::format::Format;
-use crate::selection::applicable::{applicable, isolation_levels};
-use crate::selection::register_models::find_register_model;
-use crate::selection::registry::{UnknownChecker, find};
-use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
+use hearsay_import::error::ImportError;
+use hearsay_import::options::{ImportOptions, Settings};
+use hearsay_import::ordered::{Declined, read_sample};
+use hearsay_history::recording::format::Format;
+use hearsay_models::selection::applicable::{applicable, isolation_levels};
+use hearsay_models::selection::register_models::find_register_model;
+use hearsay_models::selection::registry::{UnknownChecker, find};
+use hearsay_models::verdict::Verdict;
+use hearsay_models::verdict::options::CheckOptions;
+use hearsay_models::verdict::reason::Reason;
 pub use compact::{CompactCheck, check_compact};
 use imported::{ImportedEvents, survey};
 pub use route::{Checked, Reader, Request, Route, RouteError, Routed};
@@ -130,7 +129,7 @@ pub fn whole_bytes(file_bytes: u64, format: Format) -> u64 {
 /// # Errors
 /// Returns an error if the file cannot be read or matches no format.
 pub fn format_of(mut reader: impl Read, format: Option<Format>) -> Result<Format, ImportError> {
-    import::format_of(&mut reader, &ImportOptions { format, keyed: None }.into())
+    hearsay_import::format_of(&mut reader, &ImportOptions { format, keyed: None }.into())
 }
 
 /// Checks a file without holding it in memory. `open` returns the file from its start, and `bytes`
@@ -150,7 +149,7 @@ pub fn check_stream<'r>(
     validate_models(models)?;
     let memory_max = options.budget.memory_bytes_max;
     let format =
-        import::format_of(&mut open().map_err(JudgeFileError::Open)?, settings).map_err(JudgeFileError::Import)?;
+        hearsay_import::format_of(&mut open().map_err(JudgeFileError::Open)?, settings).map_err(JudgeFileError::Import)?;
     let unknown = |models: Vec<String>, why: &str, records: u64, notes: Vec<String>| {
         let verdict = |model: String| {
             let needed = whole_bytes(bytes, format);

@@ -3,10 +3,10 @@
 
 use std::io::Read;
 
-use crate::formats::import::options::Settings;
-use crate::history::recording::datum::Datum;
-use crate::history::recording::format::Format;
-use crate::history::recording::{Process, Record};
+use hearsay_import::options::Settings;
+use hearsay_history::recording::datum::Datum;
+use hearsay_history::recording::format::Format;
+use hearsay_history::recording::{Process, Record};
 
 /// The number of bytes from which a native history is recognized.
 const BEGINNING_BYTES: u64 = 128 << 10;
@@ -15,7 +15,7 @@ const BEGINNING_BYTES: u64 = 128 << 10;
 pub(super) fn starts(file: impl Read) -> bool {
     let mut beginning = Vec::new();
     let read = file.take(BEGINNING_BYTES).read_to_end(&mut beginning);
-    if read.is_err() || Format::guess(&beginning) != Some(Format::Json) {
+    if read.is_err() || hearsay_import::guess_format(&beginning) != Some(Format::Json) {
         return false;
     }
 

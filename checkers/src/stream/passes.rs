@@ -10,23 +10,23 @@ use hearsay_support::sizes::format_size;
 use super::imported::ImportedEvents;
 use super::single_pass::{Linearizability, PassSettings, PassSummary, pass};
 use super::{JudgedFile, OPERATION_BYTES, can_judge, counterexample};
-use crate::checker::RegisterProperties;
-use crate::checker::case::Case;
-use crate::formats::import::ordered::Declined;
-use crate::history::History;
-use crate::history::empty_reads::INITIAL_ZERO_ASSUMPTION;
-use crate::history::recording::interpretation::NilReads;
-use crate::registers::fast_path;
-use crate::registers::visibility::check::{self, Counts};
-use crate::selection::check::judge;
-use crate::selection::nil_reads;
-use crate::selection::register_models::find_register_model;
-use crate::util::hash::Interner;
-use crate::util::text::counted;
-use crate::verdict::combine::Vacuous;
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
+use hearsay_models::checker::RegisterProperties;
+use hearsay_models::checker::case::Case;
+use hearsay_import::ordered::Declined;
+use hearsay_history::History;
+use hearsay_history::empty_reads::INITIAL_ZERO_ASSUMPTION;
+use hearsay_history::recording::interpretation::NilReads;
+use hearsay_models::registers::fast_path;
+use hearsay_models::registers::visibility::check::{self, Counts};
+use hearsay_models::selection::check::judge;
+use hearsay_models::selection::nil_reads;
+use hearsay_models::selection::register_models::find_register_model;
+use hearsay_history::util::hash::Interner;
+use hearsay_history::util::text::counted;
+use hearsay_models::verdict::combine::Vacuous;
+use hearsay_models::verdict::options::CheckOptions;
+use hearsay_models::verdict::reason::Reason;
+use hearsay_models::verdict::{Judgement, Verdict};
 
 pub(super) fn check<R: Read>(
     file: &mut ImportedEvents<impl FnMut() -> io::Result<R>>,
@@ -165,7 +165,7 @@ fn proven(model: &str, summary: &PassSummary, options: &CheckOptions) -> Option<
     };
 
     let real_time_writes = options.real_time_writes && model != "sequential";
-    let verdict = crate::registers::versions::check::initial_verdict(
+    let verdict = hearsay_models::registers::versions::check::initial_verdict(
         model,
         guarantee,
         &CheckOptions { real_time_writes, ..options.clone() },

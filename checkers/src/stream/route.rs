@@ -12,18 +12,18 @@ use thiserror::Error;
 
 use super::compact::{expected_operations, sample};
 use super::{JudgeFileError, JudgedFile, check_compact, check_stream, history, native, whole_bytes};
-use crate::checker::case::Case;
-use crate::formats::import::error::LoadError;
-use crate::formats::import::importer::{Description, Imported};
-use crate::formats::import::options::Settings;
-use crate::formats::import::{format_of, read_transactions};
-use crate::history::event::Function;
-use crate::history::recording::format::Format;
-use crate::history::recording::{Known, KnownError};
-use crate::selection::lattice::Lattice;
-use crate::verdict::options::CheckOptions;
-use crate::verdict::witness::Linearization;
-use crate::verdict::{Judgement, Verdict};
+use hearsay_models::checker::case::Case;
+use hearsay_import::error::LoadError;
+use hearsay_import::importer::{Description, Imported};
+use hearsay_import::options::Settings;
+use hearsay_import::{format_of, read_transactions};
+use hearsay_history::event::Function;
+use hearsay_history::recording::format::Format;
+use hearsay_history::recording::{Known, KnownError};
+use hearsay_models::selection::lattice::Lattice;
+use hearsay_models::verdict::options::CheckOptions;
+use hearsay_models::verdict::witness::Linearization;
+use hearsay_models::verdict::{Judgement, Verdict};
 
 /// Imported histories of at least this size are read into a compact form, if there is one.
 const COMPACT_BYTES_MIN: u64 = 4 << 20;

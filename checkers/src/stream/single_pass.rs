@@ -7,10 +7,10 @@
 
 use super::events::{Events, PendingOperation, Processes, RegisterEvent};
 use super::versions::{Conflict, Horizon, Versions};
-use crate::checker::guarantee::Evidence;
-use crate::history::event::{EventType, Function};
-use crate::history::registers::Sessions;
-use crate::util::hash::{Interner, Table, hash_pair};
+use hearsay_models::checker::guarantee::Evidence;
+use hearsay_history::event::{EventType, Function};
+use hearsay_history::registers::Sessions;
+use hearsay_history::util::hash::{Interner, Table, hash_pair};
 
 /// The tuning parameters and memory limit of a pass.
 #[derive(Clone, Copy, Debug)]
@@ -346,10 +346,10 @@ mod tests {
     use proptest::prelude::*;
 
     use super::{Linearizability, PassSettings, pass};
-    use crate::history::History;
-    use crate::history::event::{Event, EventType, Function, ProcessId, RunHistory};
-    use crate::registers::reads_from::Graph;
-    use crate::registers::zones::zones_by_key;
+    use hearsay_history::History;
+    use hearsay_history::event::{Event, EventType, Function, ProcessId, RunHistory};
+    use hearsay_models::registers::reads_from::Graph;
+    use hearsay_models::registers::zones::zones_by_key;
     use crate::stream::events::{Events, RegisterEvent};
 
     impl Events for Vec<Event> {
@@ -472,7 +472,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: crate::soak::cases(20_000), failure_persistence: None, ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig { cases: hearsay_soak::cases(20_000), failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
         fn single_pass_agrees_with_the_in_memory_check(steps in steps(60), late in 1..4_u64, versions_min in 1..4_usize) {

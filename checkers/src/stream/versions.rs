@@ -1,7 +1,7 @@
 //! Tracks the versions of one register during a pass, and retains only those that later operations
 //! can still affect.
 //!
-//! Each version has two relevant times ([`crate::registers::zones`]): the first end and the last
+//! Each version has two relevant times ([`hearsay_models::registers::zones`]): the first end and the last
 //! start of an operation on it. Version a precedes b if a's first end is before b's last start. A
 //! register is linearizable if and only if no two versions precede each other and no read returns a
 //! version before its write begins.
@@ -18,7 +18,7 @@
 //! Each version that is in flight, may still be read or is not yet closed takes 48 bytes and a
 //! table slot.
 
-use crate::util::hash::{Table, hash_pair};
+use hearsay_history::util::hash::{Table, hash_pair};
 
 /// The time of something that has not happened yet.
 const NEVER: u64 = u64::MAX;

@@ -229,8 +229,8 @@ fn error_mismatch(text: &str, format: Option<Format>, expected: &str) -> Option<
         read.map_or_else(|error| error.to_string(), |_| "nothing".to_owned())
     };
     let complete = error(&mut text.as_bytes(), format);
-    let bytewise = error(&mut OneByteReader(text.as_bytes()), format.or(Format::guess(text.as_bytes())));
-    let same = bytewise == complete || format.or(Format::guess(text.as_bytes())).is_none();
+    let bytewise = error(&mut OneByteReader(text.as_bytes()), format.or(hearsay_checkers::import::guess_format(text.as_bytes())));
+    let same = bytewise == complete || format.or(hearsay_checkers::import::guess_format(text.as_bytes())).is_none();
     (!complete.starts_with(expected) || !same)
         .then(|| format!("\nexpected: {expected}\nsaid:     {complete}\nor:       {bytewise}"))
 }
@@ -495,7 +495,7 @@ fn round_trip(mut records: Vec<hearsay_checkers::record::Record>, to: ExportForm
     assert_eq!(again.records, recording.records, "{}", String::from_utf8_lossy(&bytes));
     let bytewise = read_recording(OneByteReader(&bytes), &options).unwrap();
     assert_eq!(bytewise.records, recording.records);
-    if let Some(guessed) = Format::guess(&bytes) {
+    if let Some(guessed) = hearsay_checkers::import::guess_format(&bytes) {
         assert_eq!(guessed, format, "{}", String::from_utf8_lossy(&bytes));
     }
 }

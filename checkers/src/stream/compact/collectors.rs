@@ -4,26 +4,26 @@
 //! collector therefore accepts only operations that its models understand and that no other model
 //! would recognize as its own. It gives up at the first operation that might be different.
 
-use crate::checker::Checker;
-use crate::checker::case::Case;
-use crate::checker::shape::is_composite;
-use crate::datatypes::logs::log;
-use crate::datatypes::logs::messages::{self, Messages};
-use crate::datatypes::sets::history::SetHistoryBuilder;
-use crate::datatypes::sets::{set, set_full};
-use crate::history::operation::PairedOperation;
-use crate::history::recording::Recording;
-use crate::history::recording::datum::Datum;
-use crate::history::recording::format::Format;
-use crate::history::transactions::converter::Converter;
-use crate::history::transactions::micro_operations::{self, list_items, parse_micro_operation};
-use crate::selection::applicable::{applicable, isolation_levels};
-use crate::selection::check::{judge, note_alias};
-use crate::selection::lattice::{Lattice, strongest_by};
-use crate::selection::registry::find;
-use crate::transactions::vocabulary;
-use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
+use hearsay_models::checker::Checker;
+use hearsay_models::checker::case::Case;
+use hearsay_models::checker::shape::is_composite;
+use hearsay_models::datatypes::logs::log;
+use hearsay_models::datatypes::logs::messages::{self, Messages};
+use hearsay_models::datatypes::sets::history::SetHistoryBuilder;
+use hearsay_models::datatypes::sets::{set, set_full};
+use hearsay_history::operation::PairedOperation;
+use hearsay_history::recording::Recording;
+use hearsay_history::recording::datum::Datum;
+use hearsay_history::recording::format::Format;
+use hearsay_history::transactions::converter::Converter;
+use hearsay_history::transactions::micro_operations::{self, list_items, parse_micro_operation};
+use hearsay_models::selection::applicable::{applicable, isolation_levels};
+use hearsay_models::selection::check::{judge, note_alias};
+use hearsay_models::selection::lattice::{Lattice, strongest_by};
+use hearsay_models::selection::registry::find;
+use hearsay_models::transactions::vocabulary;
+use hearsay_models::verdict::Verdict;
+use hearsay_models::verdict::options::CheckOptions;
 
 /// The models to check, and their options.
 #[derive(Clone, Copy)]

@@ -23,16 +23,16 @@ mod window;
 
 use std::io::{self, Read};
 
-use crate::checker::case::Case;
-use crate::formats::import::format_of;
-use crate::formats::import::importer::Description;
-use crate::formats::import::options::Settings;
-use crate::formats::import::ordered::{FileSummary, Sample, read_records, read_sample};
-use crate::history::recording::format::Format;
-use crate::selection::lattice::Lattice;
-use crate::selection::linearization::{Linearization, linearizations};
-use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
+use hearsay_models::checker::case::Case;
+use hearsay_import::format_of;
+use hearsay_import::importer::Description;
+use hearsay_import::options::Settings;
+use hearsay_import::ordered::{FileSummary, Sample, read_records, read_sample};
+use hearsay_history::recording::format::Format;
+use hearsay_models::selection::lattice::Lattice;
+use hearsay_models::selection::linearization::{Linearization, linearizations};
+use hearsay_models::verdict::Verdict;
+use hearsay_models::verdict::options::CheckOptions;
 use collectors::{Checked, Request};
 use window::Window;
 

@@ -1,0 +1,6 @@
+//! Models for counters.
+
+pub mod counter;
+mod increments;
+mod linearizable;
+pub(crate) mod sums;

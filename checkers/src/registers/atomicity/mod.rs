@@ -1,8 +1,0 @@
-//! Models that compare a register with an atomic one: linearizability and its relaxations.
-
-pub(crate) mod linearizable;
-pub(crate) mod regular;
-pub(crate) mod safe;
-pub(crate) mod sequential;
-pub(crate) mod staleness;
-pub(crate) mod two_atomic;
