@@ -28,14 +28,14 @@
 //!
 //! The lines of one process must be in order. Lines of different processes may be mixed freely.
 
-use hearsay_import::options::ImportOptions;
-use hearsay_import::{ImportError, read_recording};
-use hearsay_models::checker::case::{Case, FaultWindow, FinalEntry, FinalNode, FinalState, Phase};
 use hearsay_history::builder::HistoryError;
 use hearsay_history::event::{Event, EventType, Function, ProcessId, RunHistory};
 use hearsay_history::recording::format::Format;
 use hearsay_history::transactions::notation;
 use hearsay_history::transactions::notation::NotationError;
+use hearsay_import::options::ImportOptions;
+use hearsay_import::{ImportError, read_recording};
+use hearsay_models::checker::case::{Case, FaultWindow, FinalEntry, FinalNode, FinalState, Phase};
 
 const MILLISECOND: u64 = 1_000_000;
 

@@ -70,8 +70,21 @@ pub mod export;
 pub mod jepsen_store;
 pub mod stream;
 
+pub use hearsay_history::History;
+pub use hearsay_history::builder::{HistoryBuilder, HistoryError};
+pub use hearsay_history::event::{
+    Event, EventType, Function, Items, OpIndex, Operation, Outcome, ProcessId, RunHistory,
+};
+pub use hearsay_history::jsonl::{ReadError, read_jsonl};
+pub use hearsay_history::recording as record;
+pub use hearsay_history::recording::interpretation::NilReads;
+pub use hearsay_history::siblings::{SIBLINGS_MARKER, encode_siblings};
+pub use hearsay_history::versions::ReportedVersions;
+pub use hearsay_import as import;
 pub use hearsay_models::checker::Checker;
-pub use hearsay_models::checker::case::{Case, DotLog, FaultWindow, FinalEntry, FinalNode, FinalState, Gossip, Phase, SecondExchange};
+pub use hearsay_models::checker::case::{
+    Case, DotLog, FaultWindow, FinalEntry, FinalNode, FinalState, Gossip, Phase, SecondExchange,
+};
 pub use hearsay_models::checker::per_key::has_nothing_to_judge;
 pub use hearsay_models::checker::properties::{Needs, OrderOfWrites, Properties, RefutedBy, Timing};
 pub use hearsay_models::checker::semantics::{ClockFault, Semantics};
@@ -80,16 +93,6 @@ pub use hearsay_models::cluster::availability::check as check_availability;
 pub use hearsay_models::cluster::final_state::READ_DIFFERS;
 pub use hearsay_models::datatypes::locks::fenced_lock::doubt_fencing_tokens;
 pub use hearsay_models::durability::{LOSS_KINDS, has_complete_final_polls, lost_writes};
-pub use hearsay_import as import;
-pub use hearsay_models::{gossip, search, transactions};
-pub use hearsay_history::History;
-pub use hearsay_history::builder::{HistoryBuilder, HistoryError};
-pub use hearsay_history::event::{Event, EventType, Function, Items, OpIndex, Operation, Outcome, ProcessId, RunHistory};
-pub use hearsay_history::jsonl::{ReadError, read_jsonl};
-pub use hearsay_history::recording as record;
-pub use hearsay_history::recording::interpretation::NilReads;
-pub use hearsay_history::siblings::{SIBLINGS_MARKER, encode_siblings};
-pub use hearsay_history::versions::ReportedVersions;
 pub use hearsay_models::opportunities::{Opportunities, Opportunity, opportunities};
 pub use hearsay_models::registers::atomicity::staleness::figures::{ReadCounts, Staleness, Visibility};
 pub use hearsay_models::registers::atomicity::staleness::{STALENESS, check_staleness, measure_staleness};
@@ -107,7 +110,6 @@ pub use hearsay_models::selection::register_models::{REGISTER_MODELS, RegisterMo
 pub use hearsay_models::selection::registry::{UnknownChecker, checkers, find};
 pub use hearsay_models::selection::sessions::{depends_on_sessions, judge_with_semantics};
 pub use hearsay_models::selection::vocabularies::{declares_its_functions, have_same_functions};
-pub use hearsay_support::suggest::nearest;
 pub use hearsay_models::verdict::budget::{Budget, Stop, StopFn};
 pub use hearsay_models::verdict::edge::Edge;
 pub use hearsay_models::verdict::observer::{CheckEvent, Observer};
@@ -115,3 +117,5 @@ pub use hearsay_models::verdict::options::{AvailabilityBounds, CheckOptions, Dat
 pub use hearsay_models::verdict::reason::Reason;
 pub use hearsay_models::verdict::witness::Linearization;
 pub use hearsay_models::verdict::{Judgement, KindCount, Verdict};
+pub use hearsay_models::{gossip, search, transactions};
+pub use hearsay_support::suggest::nearest;

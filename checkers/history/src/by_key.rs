@@ -10,10 +10,15 @@ use crate::util::hash::Interner;
 /// A read, write or delete. The checks of a run's replicas use the operations in its log, because
 /// they also need the node and the siblings.
 pub trait Access {
+    /// Returns the function and the outcome.
     fn kind(&self) -> (Function, Outcome);
+    /// Returns the value that was read or written, if there is one.
     fn value(&self) -> Option<u64>;
+    /// Returns the time of the invocation.
     fn invoked(&self) -> u64;
+    /// Returns the time of the completion if the operation succeeded.
     fn acknowledged(&self) -> Option<u64>;
+    /// Returns the client and the index of the operation.
     fn place(&self) -> (ProcessId, OpIndex);
 }
 
@@ -67,6 +72,7 @@ pub type RunKey<'h> = KeyHistory<'h, Operation>;
 /// The operations on one key.
 #[derive(Debug)]
 pub struct KeyHistory<'h, O = RegisterOp> {
+    /// The name of the key.
     pub key: &'h str,
     pub(crate) operations: &'h [O],
     /// Successful and indeterminate writes, sorted by value.

@@ -97,10 +97,12 @@ impl<'r> Columns<'r> {
         self.data.values().len()
     }
 
+    /// Replaces the function of an event.
     pub fn set_function(&mut self, position: u32, f: &str) {
         self.functions[position as usize] = self.function_names.number(f);
     }
 
+    /// Replaces the key of an event.
     pub fn set_key(&mut self, position: u32, key: &Datum) {
         self.keys[position as usize] = self.data.number(key);
     }
@@ -133,6 +135,7 @@ impl<'r> Columns<'r> {
 #[derive(Clone, Copy)]
 pub struct EventView<'h> {
     columns: &'h Columns<'h>,
+    /// The place of the event in its history, starting at 0.
     pub position: u32,
 }
 
@@ -143,30 +146,36 @@ impl std::fmt::Debug for EventView<'_> {
 }
 
 impl<'h> EventView<'h> {
+    /// Returns the index that the source gave the event.
     #[inline]
     pub fn index(self) -> u64 {
         self.columns.labels.index(self.position)
     }
 
+    /// Returns the index as a reference to an operation.
     pub fn op_index(self) -> OpIndex {
         OpIndex(self.index())
     }
 
+    /// Returns the time in nanoseconds, if the event has one.
     #[inline]
     pub fn time(self) -> Option<u64> {
         self.columns.labels.time(self.position)
     }
 
+    /// Returns the line in the file, or 0 if there is no file.
     #[inline]
     pub fn line(self) -> u32 {
         self.columns.labels.line(self.position)
     }
 
+    /// Returns whether the event is an invocation or a completion, and with which outcome.
     #[inline]
     pub fn kind(self) -> EventType {
         self.columns.kinds[self.position as usize]
     }
 
+    /// Returns the process, as the source names it.
     #[inline]
     pub fn process(self) -> &'h Process {
         self.columns.labels.process(self.position)
@@ -177,6 +186,7 @@ impl<'h> EventView<'h> {
         self.columns.is_client[self.columns.labels.process_numbers[self.position as usize] as usize]
     }
 
+    /// Returns the name of the function.
     #[inline]
     pub fn f(self) -> &'h str {
         self.f_text()
@@ -192,6 +202,7 @@ impl<'h> EventView<'h> {
         self.columns.functions[self.position as usize] as usize
     }
 
+    /// Returns the key, if the event has one.
     #[inline]
     pub fn key(self) -> Option<&'h Datum> {
         Some(self.columns.data.datum(self.key_number()?))
@@ -203,6 +214,7 @@ impl<'h> EventView<'h> {
         Some(self.columns.keys[self.position as usize]).filter(|number| *number != NONE)
     }
 
+    /// Returns the argument of an invocation, or the result of a completion.
     #[inline]
     pub fn value(self) -> &'h Datum {
         let number = self.columns.values[self.position as usize];
@@ -213,18 +225,22 @@ impl<'h> EventView<'h> {
         }
     }
 
+    /// Returns the node that served the operation, if the event names one.
     pub fn node(self) -> Option<&'h Text> {
         self.columns.node_names.names.get(*self.columns.nodes.get(self.position as usize)? as usize)
     }
 
+    /// Returns the error, if the event has one.
     pub fn error(self) -> Option<&'h Datum> {
         self.remarks()?.error.as_deref()
     }
 
+    /// Returns the version that the system reported, if there is one.
     pub fn version(self) -> Option<u64> {
         self.remarks()?.version
     }
 
+    /// Returns the further fields of the event, if it has any.
     pub fn details(self) -> Option<&'h Datum> {
         self.remarks()?.details.as_deref()
     }

@@ -25,6 +25,7 @@ pub fn is_nil_read(kind: EventType, f: &str, value: &Datum) -> bool {
 /// The facts about the events of clients from which the meaning of nil and 0 follows.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ReadEvidence {
+    /// Whether some read returned nil.
     pub has_nil: bool,
     has_zero: bool,
     /// Whether some event has a time, a named process or the function `get`, which Knossos lacks.
@@ -32,6 +33,7 @@ pub struct ReadEvidence {
 }
 
 impl ReadEvidence {
+    /// Includes the next event of a client.
     #[inline]
     pub fn see(&mut self, kind: EventType, f: &str, value: &Datum, process: &Process, has_time: bool) {
         self.rules_out_knossos = self.rules_out_knossos || has_time || !process.is_client() || f == "get";
@@ -55,6 +57,7 @@ impl ReadEvidence {
         !self.has_nil && !reading.starts_empty
     }
 
+    /// Whether registers may start at 0, and some read returned 0.
     pub fn starts_at_zero(self, reading: &Reading) -> bool {
         self.has_zero && self.may_start_at_zero(reading)
     }
@@ -75,6 +78,7 @@ impl<'r> History<'r> {
         self.whole.unwrap_or_else(|| *self.cache.reads.get_or_init(collect))
     }
 
+    /// Whether some read returned nil.
     pub fn has_nil_reads(&self) -> bool {
         self.read_evidence().has_nil
     }

@@ -308,6 +308,7 @@ impl ReadError {
     }
 }
 
+/// Returns the warning about an incomplete last record.
 pub fn cut_off_warning(line: u64) -> String {
     format!("warning: the last line (line {line}) is cut off and was skipped.")
 }

@@ -1,12 +1,12 @@
-//! The [`History`] that every model checks, and the sources from which it is built.
+//! The [`History`] that every model checks, and the sources from which it is built. Programs use this crate through
+//! `hearsay_checkers`.
 //!
-//! - `recording` is the output of the importer, with one record for each event of a file.
-//! - `event` is the log of one of Hearsay's runs.
-//! - `columns` stores the events of either source compactly, and `operation` is a view of one
-//!   operation in it.
-//! - `empty_reads` decides what a read of nil or 0 means.
-//! - `registers` and `transactions` are indexes for two families of models, with numbers in place
-//!   of values. A history builds each of them once.
+//! - [`recording`] is the output of the importer, with one record for each event of a file.
+//! - [`event`] is the log of one of Hearsay's runs.
+//! - [`columns`] stores the events of either source compactly, and [`operation`] is a view of one operation in it.
+//! - [`empty_reads`] decides what a read of nil or 0 means.
+//! - [`registers`] and [`transactions`] are indexes for two families of models, with numbers in place of values. A history
+//!   builds each of them once.
 
 pub mod builder;
 pub mod by_key;

@@ -72,6 +72,7 @@ pub struct PairedOperation<'h> {
     /// The position of the completion, or `None` if the operation is indeterminate. An operation
     /// precedes another in real time if its `ended` is less than the other's `began`.
     pub ended: Option<u32>,
+    /// Whether the operation succeeded, failed or is indeterminate.
     pub outcome: Outcome,
     code: u32,
 }
@@ -114,15 +115,18 @@ impl<'h> PairedOperation<'h> {
         client_number(self.code, self.process())
     }
 
+    /// Returns the name of the function.
     #[inline]
     pub fn f(&self) -> &'h str {
         self.invocation().f()
     }
 
+    /// Returns the name of the function as a text that is cheap to clone.
     pub fn f_text(&self) -> &'h Text {
         self.invocation().f_text()
     }
 
+    /// Returns the key that either event names.
     #[inline]
     pub fn key(&self) -> Option<&'h Datum> {
         self.invocation().key().or_else(|| self.completion()?.key())
@@ -163,6 +167,7 @@ impl<'h> PairedOperation<'h> {
         self.ended.and(self.completion()).filter(|event| event.kind() != EventType::Invoke)?.time()
     }
 
+    /// Whether the operation succeeded.
     #[inline]
     pub fn is_ok(&self) -> bool {
         self.outcome == Outcome::Ok

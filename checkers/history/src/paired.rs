@@ -26,11 +26,13 @@ pub struct History<'r> {
     pub(super) columns: Arc<Columns<'r>>,
     /// The operations, in invocation order.
     pub(super) pairs: Vec<Pair>,
+    /// The facts that the events do not show.
     pub source: Source,
     /// The evidence on empty reads in the complete history, if this one has only some of its keys.
     pub whole: Option<ReadEvidence>,
     /// Set if the source consisted of transactions, which need no events.
     pub(super) only_transactions: Option<&'r TransactionHistory>,
+    /// The results that were computed from this history.
     pub cache: Cache,
 }
 
@@ -39,6 +41,7 @@ pub struct History<'r> {
 pub struct Source {
     /// The format of the imported file, if there was one.
     pub format: Option<Format>,
+    /// The importer's decisions about the meaning of the file.
     pub reading: Reading,
     /// The column that gives the real-time order.
     pub clock: Clock,
@@ -59,6 +62,7 @@ pub struct Cache {
     pub models: OnceLock<Vec<&'static str>>,
     /// The address of the first vocabulary that all operations were found to fit.
     pub vocabulary: OnceLock<usize>,
+    /// Whether the history is Jepsen's long-fork workload.
     pub is_long_fork: OnceLock<bool>,
     registers: OnceLock<Result<Registers, NotRegisters>>,
     transactions: OnceLock<Result<Option<TransactionHistory>, TransactionsError>>,
@@ -66,9 +70,7 @@ pub struct Cache {
 
 impl<'r> History<'r> {
     /// Returns the operations in invocation order.
-    pub fn operations(
-        &self,
-    ) -> impl DoubleEndedIterator<Item = PairedOperation<'_>> + ExactSizeIterator + Clone {
+    pub fn operations(&self) -> impl DoubleEndedIterator<Item = PairedOperation<'_>> + ExactSizeIterator + Clone {
         let columns: &Columns<'_> = &self.columns;
         self.pairs.iter().zip(0..self.pairs.len() as u32).map(move |(pair, number)| pair.view(columns, number))
     }
@@ -107,6 +109,7 @@ impl<'r> History<'r> {
         positions.map(move |position| columns.event(position))
     }
 
+    /// Returns the events of clients.
     pub fn client_events(&self) -> impl DoubleEndedIterator<Item = EventView<'_>> + Clone {
         self.events().filter(|event| event.is_of_client())
     }
@@ -170,6 +173,7 @@ impl<'r> History<'r> {
         self.cache.transactions.get_or_init(|| TransactionHistory::of(self)).as_ref().map(Option::as_ref)
     }
 
+    /// Whether the source consisted of transactions without events.
     pub fn has_only_transactions(&self) -> bool {
         self.only_transactions.is_some()
     }

@@ -29,10 +29,18 @@ pub const NO_KEY: &str = "register";
 /// The reason why a history does not consist of register operations.
 #[derive(Clone, Debug, Error)]
 pub enum NotRegisters {
+    /// The records cannot be paired.
     #[error(transparent)]
     Pairing(#[from] PairingError),
+    /// An operation has another function.
     #[error("line {line}: `{f}` is not a register operation: expected read, write or delete")]
-    Function { line: u32, f: String },
+    Function {
+        /// The line of the operation.
+        line: u32,
+        /// The name of the function.
+        f: String,
+    },
+    /// The log of a run has sets or counters.
     #[error("it has set or counter operations")]
     Collections,
 }
@@ -54,10 +62,13 @@ pub struct RegisterOp {
     pub session: u32,
     /// Number of the key, from 0.
     pub key: u32,
-    /// The positions of the first and the last event of the operation.
+    /// The position of the first event of the operation.
     pub invocation: u32,
+    /// The position of the last event of the operation.
     pub completion: u32,
+    /// Whether the operation reads, writes or deletes.
     pub f: Function,
+    /// Whether the operation succeeded, failed or is indeterminate.
     pub outcome: Outcome,
     /// Whether there is no value: the operation is a delete, or a read that found nothing or has no
     /// result.
@@ -75,6 +86,7 @@ impl RegisterOp {
         self.f != Function::Read && self.outcome != Outcome::Fail
     }
 
+    /// Returns the value that was read or written, if there is one.
     pub fn value(&self) -> Option<u64> {
         (!self.absent).then_some(self.value)
     }
@@ -115,7 +127,9 @@ pub struct Registers {
     pub sessions: u32,
     /// The value that each number stands for, unless all values are natural numbers.
     pub(super) values: Option<Arc<[Datum]>>,
+    /// The meaning of the times of the operations.
     pub clock: Clock,
+    /// The processes, times and lines that explanations show.
     pub labels: Arc<Labels>,
     /// Set once the zone test has failed, so that later models skip it.
     pub fails_zone_test: OnceLock<()>,

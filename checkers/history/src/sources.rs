@@ -123,6 +123,7 @@ pub struct StreamBuilder {
 }
 
 impl StreamBuilder {
+    /// Creates a builder for about this many operations.
     pub fn expecting(operations: usize) -> StreamBuilder {
         let events = ColumnsBuilder::expecting(2 * operations);
         StreamBuilder { events, pairs: Vec::with_capacity(operations), ..StreamBuilder::default() }

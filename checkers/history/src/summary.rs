@@ -10,6 +10,7 @@ use crate::util::text::format_seconds;
 /// A [`PairedOperation`] without its function, key and values.
 #[derive(Clone, Debug)]
 pub struct OperationSummary {
+    /// The process, as the source names it.
     pub process: Process,
     /// The index of the invocation.
     pub index: OpIndex,
@@ -19,10 +20,12 @@ pub struct OperationSummary {
     pub began: u32,
     /// See [`PairedOperation::ended`].
     pub ended: Option<u32>,
+    /// Whether the operation succeeded, failed or is indeterminate.
     pub outcome: Outcome,
 }
 
 impl OperationSummary {
+    /// Summarizes an operation of a history.
     #[inline]
     pub fn of(operation: &PairedOperation<'_>) -> OperationSummary {
         OperationSummary {
@@ -35,6 +38,7 @@ impl OperationSummary {
         }
     }
 
+    /// Summarizes an operation of a recording.
     pub fn of_recorded(operation: &RecordedOperation<'_>) -> OperationSummary {
         let RecordedOperation { began, ended, outcome, .. } = *operation;
         let process = operation.process().clone();

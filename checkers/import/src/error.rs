@@ -70,6 +70,7 @@ pub enum LoadError {
 }
 
 impl LoadError {
+    /// Attributes an error to the file with this number.
     pub fn in_file(file: usize, error: ImportError) -> LoadError {
         LoadError::File { file, error }
     }

@@ -20,15 +20,15 @@ use super::metadata::Hints;
 use super::options::Settings;
 use super::scan::{Scan, Sink};
 use super::schema::mapping::{Layout, Style, Use};
-use hearsay_models::checker::vocabulary::{Mismatch, Problem};
 use hearsay_history::History;
 use hearsay_history::event::EventType;
 use hearsay_history::ignorable::{IGNORABLE, is_ignorable};
 use hearsay_history::jsonl::cut_off_warning;
 use hearsay_history::recording::format::Format;
 use hearsay_history::recording::{Record, Recording};
-use hearsay_models::selection::applicable;
 use hearsay_history::util::text::{capitalized, counted};
+use hearsay_models::checker::vocabulary::{Mismatch, Problem};
+use hearsay_models::selection::applicable;
 
 /// The bytes of memory that checking needs per byte of records.
 const CHECKING_FACTOR: u64 = 2;
@@ -71,6 +71,7 @@ pub struct Imported {
 /// Properties of a file that matter to a caller who does not hold all of its records.
 #[derive(Debug)]
 pub struct StreamFacts {
+    /// How the file was understood.
     pub description: Description,
     pub(crate) has_hints: bool,
     pub(crate) has_ignored_cells: bool,
@@ -301,11 +302,7 @@ impl Settings {
     }
 
     /// Hands the records of one file to `sink`, in the order of the file, until it returns `false`.
-    pub fn stream(
-        &self,
-        mut reader: &mut dyn Read,
-        sink: Sink<'_>,
-    ) -> Result<(Streamed, StreamFacts), ImportError> {
+    pub fn stream(&self, mut reader: &mut dyn Read, sink: Sink<'_>) -> Result<(Streamed, StreamFacts), ImportError> {
         let mut scan = Scan::default();
         scan.screen = Some(Screen::default());
         scan.run(&mut [&mut reader], self, &mut |record, is_event| {

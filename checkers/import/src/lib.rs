@@ -38,17 +38,17 @@ pub mod syntax;
 
 use std::io::Read;
 
+use assembly::intervals;
 use hearsay_history::recording::{Record, Recording};
 use hearsay_history::transactions::TransactionHistory;
-use assembly::intervals;
 use source::Source;
 
-pub use hearsay_history::recording::format::Format;
 pub use assembly::sort::Numbered;
 pub use error::{ImportError, LoadError};
 pub use fields::reading::{Reading, ReadingError};
 pub use fields::roles::{FieldMap, FieldMapError};
 pub use fields::time::TimeUnit;
+pub use hearsay_history::recording::format::Format;
 pub use importer::{Description, Imported, Streamed};
 pub use options::{ImportOptions, Settings};
 

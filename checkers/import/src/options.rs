@@ -42,6 +42,7 @@ pub struct Settings {
     /// Whether to drop everything that a crash at the end of a file could have falsified. See
     /// [`Description::doubt`](crate::importer::Description::doubt).
     pub drops_doubtful: bool,
+    /// The translation of an application's names into those of the models.
     pub synonyms: Synonyms,
     /// Whether registers are known to start without a value, so that they cannot start at 0.
     pub starts_empty: bool,

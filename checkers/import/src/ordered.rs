@@ -53,6 +53,7 @@ pub enum Declined {
     NeedsMemory(String),
     /// The complete file contradicts the sample on whether the values have keys.
     WrongKeys,
+    /// The file has an error.
     Invalid(ImportError),
 }
 
@@ -72,12 +73,17 @@ pub struct Sample {
 /// Everything that a well-ordered file contains besides its records.
 #[derive(Debug)]
 pub struct FileSummary {
+    /// The format of the file.
     pub format: Format,
+    /// The number of records.
     pub records: u64,
+    /// Whether the file numbers its records.
     pub has_indices: bool,
     /// See [`Place::is_plain`].
     pub is_plain: bool,
+    /// How the file was understood.
     pub description: Description,
+    /// Remarks to show with the verdicts.
     pub notes: Vec<String>,
 }
 
@@ -85,11 +91,7 @@ pub struct FileSummary {
 ///
 /// The formats of transaction checkers are parsed completely before their first record is
 /// available, so the caller should rule them out first.
-pub fn read_sample(
-    reader: &mut dyn Read,
-    settings: &Settings,
-    records_max: usize,
-) -> Result<Sample, ImportError> {
+pub fn read_sample(reader: &mut dyn Read, settings: &Settings, records_max: usize) -> Result<Sample, ImportError> {
     let mut records = Vec::new();
     let mut bytes = 0;
     let bytes_max = SAMPLE_BYTES.min(settings.memory_bytes_max / 4);

@@ -5,10 +5,10 @@ use std::fmt;
 use std::io::Write as _;
 
 use super::Layout;
-use hearsay_import::metadata::HINTS_FIELD;
-use hearsay_import::syntax::edn;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::{Process, Record};
+use hearsay_import::metadata::HINTS_FIELD;
+use hearsay_import::syntax::edn;
 
 pub(super) fn write(record: &Record, hints: Option<&Datum>, layout: Layout, line: &mut Vec<u8>) {
     let written = (|| {

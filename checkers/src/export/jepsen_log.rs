@@ -6,10 +6,10 @@ use std::io::Write as _;
 
 use super::Layout;
 use super::edn::{Edn, is_keyword};
-use hearsay_import::metadata::HINTS_FIELD;
-use hearsay_import::syntax::jepsen_log::EXTRAS_TAG;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::{Process, Record};
+use hearsay_import::metadata::HINTS_FIELD;
+use hearsay_import::syntax::jepsen_log::EXTRAS_TAG;
 
 pub(super) fn write(record: &Record, hints: Option<Datum>, layout: Layout, line: &mut Vec<u8>) {
     let mut extras: Vec<(Datum, Datum)> = Vec::new();

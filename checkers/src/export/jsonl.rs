@@ -5,9 +5,9 @@
 use std::io::Write as _;
 
 use super::edn::is_long_integer;
-use hearsay_import::metadata::HINTS_FIELD;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::{Process, Record};
+use hearsay_import::metadata::HINTS_FIELD;
 
 pub(super) fn write(record: &Record, hints: Option<&Datum>, line: &mut Vec<u8>) {
     let written = (|| {

@@ -17,14 +17,14 @@ mod jsonl;
 
 use std::io::{self, Write};
 
-use hearsay_import::metadata::Hints;
-use hearsay_models::checker::case::Case;
 use hearsay_history::History;
 use hearsay_history::event::EventType;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::interpretation::NilReads;
 use hearsay_history::recording::keyed::KeyedDetector;
 use hearsay_history::recording::{Record, Recording};
+use hearsay_import::metadata::Hints;
+use hearsay_models::checker::case::Case;
 use hearsay_models::selection::applicable::applicable;
 use hearsay_models::selection::check::judge;
 use hearsay_models::verdict::Judgement;

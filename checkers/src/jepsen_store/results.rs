@@ -2,13 +2,13 @@
 //!
 //! The file is a map with `:valid?`, in which each composed checker has a map of the same kind.
 
-use hearsay_models::checker::per_key::has_nothing_to_judge;
-use hearsay_import::syntax::edn::Cursor;
 use hearsay_history::empty_reads::INITIAL_ZERO_ASSUMPTION;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::names::Names;
-use hearsay_models::selection::promised::is_isolation_level;
 use hearsay_history::util::text::listed;
+use hearsay_import::syntax::edn::Cursor;
+use hearsay_models::checker::per_key::has_nothing_to_judge;
+use hearsay_models::selection::promised::is_isolation_level;
 use hearsay_models::verdict::{Judgement, Verdict};
 
 /// The usual names of checkers that do not examine consistency.

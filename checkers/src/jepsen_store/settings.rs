@@ -3,9 +3,9 @@
 //! `jepsen.log` starts with the command line and the test map. The map contains printed Java objects
 //! and abbreviations, so it is not valid EDN. Its own keys are found by their indentation.
 
-use hearsay_import::syntax::edn::Cursor;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::names::Names;
+use hearsay_import::syntax::edn::Cursor;
 use hearsay_models::selection::promised::{TestSettings, promise_of};
 use hearsay_models::transactions::level::Level;
 

@@ -5,9 +5,6 @@
 
 use std::io::Read;
 
-use hearsay_import::fields::functions::is_cas;
-use hearsay_import::options::Settings;
-use hearsay_import::ordered::{FileSummary, Sample, read_records};
 use hearsay_history::History;
 use hearsay_history::event::EventType;
 use hearsay_history::ignorable::IGNORABLE;
@@ -15,6 +12,9 @@ use hearsay_history::paired::Source;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::{Reading, Record};
 use hearsay_history::sources::StreamBuilder;
+use hearsay_import::fields::functions::is_cas;
+use hearsay_import::options::Settings;
+use hearsay_import::ordered::{FileSummary, Sample, read_records};
 use hearsay_models::selection::applicable::select;
 use hearsay_models::selection::promised::has_lin_kv_error;
 

@@ -12,10 +12,6 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 
 use super::events::{Events, RegisterEvent};
-use hearsay_models::checker::shape::is_composite;
-use hearsay_import::error::ImportError;
-use hearsay_import::options::Settings;
-use hearsay_import::ordered::{Declined, FileSummary, read_records};
 use hearsay_history::History;
 use hearsay_history::empty_reads::{ReadEvidence, is_nil_read};
 use hearsay_history::event::{EventType, Function, ProcessId};
@@ -30,10 +26,14 @@ use hearsay_history::recording::pairing::{
 use hearsay_history::registers::NO_KEY;
 use hearsay_history::siblings::SIBLINGS_MARKER;
 use hearsay_history::sources::StreamBuilder;
-use hearsay_history::versions::ReportedVersions;
-use hearsay_models::selection::promised::has_lin_kv_error;
 use hearsay_history::util::hash::Interner;
 use hearsay_history::util::text::capitalized;
+use hearsay_history::versions::ReportedVersions;
+use hearsay_import::error::ImportError;
+use hearsay_import::options::Settings;
+use hearsay_import::ordered::{Declined, FileSummary, read_records};
+use hearsay_models::checker::shape::is_composite;
+use hearsay_models::selection::promised::has_lin_kv_error;
 
 /// The properties of a file that require reading all of it.
 #[derive(Debug, Default)]

@@ -39,17 +39,17 @@ use std::io::{self, Read};
 use hearsay_support::sizes::format_size;
 use thiserror::Error;
 
+pub use compact::{CompactCheck, check_compact};
+use hearsay_history::recording::format::Format;
 use hearsay_import::error::ImportError;
 use hearsay_import::options::{ImportOptions, Settings};
 use hearsay_import::ordered::{Declined, read_sample};
-use hearsay_history::recording::format::Format;
 use hearsay_models::selection::applicable::{applicable, isolation_levels};
 use hearsay_models::selection::register_models::find_register_model;
 use hearsay_models::selection::registry::{UnknownChecker, find};
 use hearsay_models::verdict::Verdict;
 use hearsay_models::verdict::options::CheckOptions;
 use hearsay_models::verdict::reason::Reason;
-pub use compact::{CompactCheck, check_compact};
 use imported::{ImportedEvents, survey};
 pub use route::{Checked, Reader, Request, Route, RouteError, Routed};
 
@@ -148,8 +148,8 @@ pub fn check_stream<'r>(
 ) -> Result<JudgedForeign, JudgeFileError> {
     validate_models(models)?;
     let memory_max = options.budget.memory_bytes_max;
-    let format =
-        hearsay_import::format_of(&mut open().map_err(JudgeFileError::Open)?, settings).map_err(JudgeFileError::Import)?;
+    let format = hearsay_import::format_of(&mut open().map_err(JudgeFileError::Open)?, settings)
+        .map_err(JudgeFileError::Import)?;
     let unknown = |models: Vec<String>, why: &str, records: u64, notes: Vec<String>| {
         let verdict = |model: String| {
             let needed = whole_bytes(bytes, format);

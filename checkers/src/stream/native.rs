@@ -3,10 +3,10 @@
 
 use std::io::Read;
 
-use hearsay_import::options::Settings;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::format::Format;
 use hearsay_history::recording::{Process, Record};
+use hearsay_import::options::Settings;
 
 /// The number of bytes from which a native history is recognized.
 const BEGINNING_BYTES: u64 = 128 << 10;

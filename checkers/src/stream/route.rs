@@ -12,14 +12,14 @@ use thiserror::Error;
 
 use super::compact::{expected_operations, sample};
 use super::{JudgeFileError, JudgedFile, check_compact, check_stream, history, native, whole_bytes};
-use hearsay_models::checker::case::Case;
+use hearsay_history::event::Function;
+use hearsay_history::recording::format::Format;
+use hearsay_history::recording::{Known, KnownError};
 use hearsay_import::error::LoadError;
 use hearsay_import::importer::{Description, Imported};
 use hearsay_import::options::Settings;
 use hearsay_import::{format_of, read_transactions};
-use hearsay_history::event::Function;
-use hearsay_history::recording::format::Format;
-use hearsay_history::recording::{Known, KnownError};
+use hearsay_models::checker::case::Case;
 use hearsay_models::selection::lattice::Lattice;
 use hearsay_models::verdict::options::CheckOptions;
 use hearsay_models::verdict::witness::Linearization;

@@ -7,10 +7,10 @@
 
 use super::events::{Events, PendingOperation, Processes, RegisterEvent};
 use super::versions::{Conflict, Horizon, Versions};
-use hearsay_models::checker::guarantee::Evidence;
 use hearsay_history::event::{EventType, Function};
 use hearsay_history::registers::Sessions;
 use hearsay_history::util::hash::{Interner, Table, hash_pair};
+use hearsay_models::checker::guarantee::Evidence;
 
 /// The tuning parameters and memory limit of a pass.
 #[derive(Clone, Copy, Debug)]
@@ -346,11 +346,11 @@ mod tests {
     use proptest::prelude::*;
 
     use super::{Linearizability, PassSettings, pass};
+    use crate::stream::events::{Events, RegisterEvent};
     use hearsay_history::History;
     use hearsay_history::event::{Event, EventType, Function, ProcessId, RunHistory};
     use hearsay_models::registers::reads_from::Graph;
     use hearsay_models::registers::zones::zones_by_key;
-    use crate::stream::events::{Events, RegisterEvent};
 
     impl Events for Vec<Event> {
         type Error = Infallible;

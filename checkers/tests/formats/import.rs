@@ -229,7 +229,8 @@ fn error_mismatch(text: &str, format: Option<Format>, expected: &str) -> Option<
         read.map_or_else(|error| error.to_string(), |_| "nothing".to_owned())
     };
     let complete = error(&mut text.as_bytes(), format);
-    let bytewise = error(&mut OneByteReader(text.as_bytes()), format.or(hearsay_checkers::import::guess_format(text.as_bytes())));
+    let bytewise =
+        error(&mut OneByteReader(text.as_bytes()), format.or(hearsay_checkers::import::guess_format(text.as_bytes())));
     let same = bytewise == complete || format.or(hearsay_checkers::import::guess_format(text.as_bytes())).is_none();
     (!complete.starts_with(expected) || !same)
         .then(|| format!("\nexpected: {expected}\nsaid:     {complete}\nor:       {bytewise}"))

@@ -15,6 +15,7 @@ use super::Recording;
 pub struct Question {
     /// The name in `--assume`, such as `functions.incrby`.
     pub name: String,
+    /// The plausible answers.
     pub answers: Vec<String>,
     /// Whether there are two answers, and the second only adds constraints to the first.
     pub is_monotonic: bool,
@@ -29,6 +30,7 @@ pub struct Question {
 pub struct Scope {
     /// Whether the reading is only a suspicion, which can withhold a pass but cannot excuse a violation.
     pub only_passes: bool,
+    /// Whether the answer matters only to the session models.
     pub only_session_models: bool,
 }
 
@@ -38,9 +40,12 @@ pub type Answers = BTreeMap<String, usize>;
 /// Builds the recording for some answers, and returns the questions that they leave open.
 pub(crate) type Reread = dyn Fn(&Answers) -> (Recording, Vec<Question>) + Send + Sync + RefUnwindSafe;
 
+/// The other plausible readings of a file.
 #[derive(Clone)]
 pub struct Alternatives {
+    /// The questions that the form of the file leaves open.
     pub questions: Vec<Question>,
+    /// Reads the file with other answers.
     pub reread: Arc<Reread>,
     /// The number of records in the first reading. It shows whether a program has edited them.
     pub records: usize,

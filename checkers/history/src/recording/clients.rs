@@ -68,6 +68,7 @@ pub struct LazyClients<'r> {
 }
 
 impl<'r> LazyClients<'r> {
+    /// Prepares to find the clients of these records.
     pub fn new(records: &'r [Record]) -> LazyClients<'r> {
         LazyClients { records, names: OnceCell::new() }
     }
@@ -169,6 +170,7 @@ impl<'r, T: Default> ByProcess<'r, T> {
 pub struct ProcessNumbers {
     clients: ByProcess<'static, Option<u32>>,
     names: BTreeMap<Text, Option<u32>>,
+    /// The number of numbers that are in use.
     pub count: u32,
 }
 

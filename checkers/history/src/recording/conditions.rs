@@ -23,6 +23,7 @@ impl<'r> Condition<&'r Datum> {
     /// The name of the detail, which converted histories have as a field.
     pub const FIELD: &'static str = "hearsay-condition";
 
+    /// Returns the condition of an operation, if it has one.
     pub fn of(operation: &impl OperationFields<'r>) -> Option<Self> {
         if matches!(operation.f(), "cas" | "compare-and-set")
             && let Some([expected, _]) = operation.argument().items()
@@ -42,6 +43,7 @@ impl<'r> Condition<&'r Datum> {
         }
     }
 
+    /// Gives an invocation this condition.
     pub fn attach(self, invocation: &mut Record) {
         let (kind, operand) = match self {
             Condition::Value(value) => ("value", value.clone()),
@@ -51,6 +53,7 @@ impl<'r> Condition<&'r Datum> {
         invocation.set_detail(Datum::keyword(Self::FIELD), Datum::List(vec![Datum::keyword(kind), operand]));
     }
 
+    /// Removes the condition of an invocation.
     pub fn detach(invocation: &mut Record) {
         invocation.retain_details(|name| name.as_name() != Some(Self::FIELD));
     }
@@ -82,6 +85,7 @@ impl Refusal {
         format!("{}: {detail}", self.code())
     }
 
+    /// Returns the reason why the system refused an operation, if it gave one.
     pub fn of<'r>(operation: &impl OperationFields<'r>) -> Option<Refusal> {
         Refusal::stated(operation.f(), operation.failure()?)
     }

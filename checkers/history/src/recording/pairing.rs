@@ -144,11 +144,15 @@ impl<'r> RecordedOperation<'r> {
 
 /// The fields of an operation that the importer and the models interpret by the same rules.
 pub trait OperationFields<'r> {
+    /// Returns the name of the function.
     fn f(&self) -> &'r str;
+    /// Returns the value of the invocation.
     fn argument(&self) -> &'r Datum;
+    /// Returns the value of the completion if the operation succeeded.
     fn result(&self) -> Option<&'r Datum>;
     /// Returns the details of the invocation.
     fn details(&self) -> Option<&'r Datum>;
+    /// Returns the further fields of the completion.
     fn completion_details(&self) -> Option<&'r Datum>;
     /// Returns the node that either record names.
     fn node(&self) -> Option<&'r Text>;
@@ -233,6 +237,7 @@ pub enum Step {
     Begins,
     /// The record completes the operation with this number, which must have the same function.
     Ends(usize),
+    /// The record is a completion, but its client has no operation in flight.
     EndsWithoutInvocation,
     /// The record starts an operation, although the one with this number is still in flight.
     Overlaps(usize),
@@ -265,6 +270,7 @@ impl ClientState {
     }
 }
 
+/// Returns an error if a completion has another function than its invocation.
 #[inline]
 pub fn require_same_function(completion: &Record, invocation: &Record) -> Result<(), PairingError> {
     if invocation.f == completion.f {
@@ -443,6 +449,7 @@ fn with_article(f: &str) -> String {
     format!("{article} {f}")
 }
 
+/// Returns the error for an invocation whose client is still waiting for `open`.
 pub fn overlap_error(record: &Record, open: &Record) -> PairingError {
     let process = &record.process;
     let f = &record.f;

@@ -16,9 +16,7 @@ use crate::operation::PairedOperation;
 use crate::recording::Process;
 use crate::recording::datum::Datum;
 use crate::recording::pairing::PairingError;
-use crate::transactions::micro_operations::{
-    Function, has_micro_operations, list_items, parse_micro_operation,
-};
+use crate::transactions::micro_operations::{Function, has_micro_operations, list_items, parse_micro_operation};
 use crate::transactions::{HistoryTooLarge, Key, MicroOp, TransactionHistoryBuilder, Value};
 
 /// The reason why a recording is not a valid transaction history.
@@ -62,6 +60,7 @@ const SMALL_KEYS: i64 = 1 << 20;
 /// Builds a transaction history from `Datum` keys and values.
 #[derive(Default)]
 pub struct Converter {
+    /// The transactions so far.
     pub builder: TransactionHistoryBuilder,
     /// The interned key for each integer below `SMALL_KEYS`, once it has been used.
     small_keys: Vec<Option<Key>>,

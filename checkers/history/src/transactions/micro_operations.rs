@@ -19,8 +19,11 @@ pub fn has_micro_operations(value: &Datum) -> bool {
 /// The kind of a micro-operation.
 #[derive(Clone, Copy)]
 pub enum Function {
+    /// Appends an element to a list.
     Append,
+    /// Writes a register.
     Write,
+    /// Reads a list or a register.
     Read,
 }
 

@@ -70,6 +70,7 @@ impl List {
         List { len: len.min(self.len), ..self }
     }
 
+    /// Returns the number of elements.
     pub fn len(self) -> u32 {
         self.len
     }

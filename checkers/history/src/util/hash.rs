@@ -14,6 +14,7 @@ const INITIAL_CAPACITY: usize = 14;
 pub struct Table(HashTable<u32>);
 
 impl Table {
+    /// Creates a table with space for this many positions.
     pub fn with_capacity(positions: usize) -> Table {
         Table(HashTable::with_capacity(positions))
     }
@@ -170,6 +171,7 @@ pub struct PairMap<V> {
 }
 
 impl<V: Copy> PairMap<V> {
+    /// Returns the value of a pair.
     pub fn get(&self, first: u64, second: u64) -> Option<V> {
         self.numbers.find(first, second).map(|number| self.values[number as usize])
     }

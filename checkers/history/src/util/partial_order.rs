@@ -35,8 +35,11 @@ pub struct Member {
 /// The constraint that `from` precedes `to`, and the family that imposes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Edge {
+    /// The element that comes first.
     pub from: u32,
+    /// The element that comes second.
     pub to: u32,
+    /// The number of the family of constraints to which the edge belongs.
     pub family: u32,
 }
 

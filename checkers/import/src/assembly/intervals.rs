@@ -11,7 +11,9 @@ use hearsay_history::recording::{Process, Record};
 /// The facts that order an operation.
 #[derive(Clone, Copy, Debug)]
 pub struct Interval {
+    /// The time of the invocation.
     pub start: u64,
+    /// The time of the completion.
     pub end: u64,
     /// The number of the process. The numbers count from 0 without gaps.
     pub process: Option<u32>,
@@ -20,6 +22,7 @@ pub struct Interval {
 }
 
 impl Interval {
+    /// Returns the interval between two records of a numbered process.
     pub fn new(invocation: &Record, completion: &Record, process: Option<u32>) -> Interval {
         Interval {
             start: invocation.time.unwrap_or(0),

@@ -146,6 +146,7 @@ pub(crate) fn counter_step(f: &str) -> Option<i64> {
     }
 }
 
+/// Whether the function is a compare-and-set.
 #[inline]
 pub fn is_cas(f: &str) -> bool {
     matches!(f, "cas" | "compare-and-set")

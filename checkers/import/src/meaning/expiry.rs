@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::absence::{RunningMax, observed, register_name, stored};
 use super::edits::{Edits, by_key};
-use hearsay_models::checker::read_results::collects_writes;
 use crate::fields::marks::Lifetime;
 use crate::fields::reading::Expiry;
 use hearsay_history::History;
@@ -17,6 +16,7 @@ use hearsay_history::recording::conditions::{Condition, Refusal};
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::pairing::RecordedOperation;
 use hearsay_history::recording::{Process, Record};
+use hearsay_models::checker::read_results::collects_writes;
 
 /// The nanoseconds by which a prompt expiry may be late. Some systems count in whole seconds.
 const GRACE: u64 = 2_000_000_000;

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::edits::{Edits, by_key};
-use hearsay_models::datatypes::counters::counter::change;
 use crate::fields::functions::{counter_step, is_read};
 use crate::fields::marks::Mark;
 use crate::fields::reading::Totals;
 use hearsay_history::event::Outcome;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::pairing::RecordedOperation;
+use hearsay_models::datatypes::counters::counter::change;
 
 /// Fewer values than this can look like totals by chance.
 const COUNTED_MIN: usize = 3;

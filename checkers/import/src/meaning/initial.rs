@@ -5,8 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::absence::{observed, register_name, stored};
 use super::edits::{Edits, by_key};
-use hearsay_models::checker::read_results::collects_writes;
-use hearsay_models::datatypes::counters::counter;
 use crate::fields::reading::Initial;
 use crate::fields::{functions, numbers};
 use hearsay_history::History;
@@ -15,6 +13,8 @@ use hearsay_history::recording::conditions::{Condition, Refusal};
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::pairing::RecordedOperation;
 use hearsay_history::recording::{Process, Record};
+use hearsay_models::checker::read_results::collects_writes;
+use hearsay_models::datatypes::counters::counter;
 
 /// The name of the process that writes the initial values, and of a value that no read reveals.
 const INITIAL: &str = "the initial state";

@@ -10,8 +10,6 @@ use super::{
     absence, batches, conditions, documents, errors, expiry, increments, initial, leases, limits, names, offsets,
     siblings, versions,
 };
-use hearsay_models::checker::shape::is_composite;
-use hearsay_models::datatypes::locks;
 use crate::fields::functions;
 use crate::fields::marks::Mark;
 use crate::fields::reading::Reading;
@@ -20,6 +18,8 @@ use crate::fields::synonyms::Synonyms;
 use crate::schema::decode::Decoder;
 use hearsay_history::recording::alternatives::{Alternatives, Answers, Scope};
 use hearsay_history::recording::{Record, Recording};
+use hearsay_models::checker::shape::is_composite;
+use hearsay_models::datatypes::locks;
 
 /// Gives a recording its first plausible reading, attaches the others, and returns the meanings of
 /// all. The records must be in their final order. `decoder` decoded the rows, if the format has any.

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 
 use super::edits::Edits;
 use super::expiry::{doubt_after_expiry, unit_caveat};
-use hearsay_models::datatypes::locks;
 use crate::fields::marks::Lifetime;
 use hearsay_history::event::{EventType, Outcome};
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::pairing::RecordedOperation;
 use hearsay_history::recording::{Process, Record};
+use hearsay_models::datatypes::locks;
 
 /// The time from an acquire to its release.
 struct Hold<'r> {

@@ -8,13 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::choices::Source;
 use super::edits::Edits;
 use super::increments::{self, Values};
-use hearsay_models::checker::read_results;
 use crate::fields::functions::{self, PUT_IF_ABSENT, PUT_IF_PRESENT, TO_TOTAL, UPDATE};
 use crate::fields::marks::Mark;
 use crate::fields::reply::{Cause, Reply};
-use crate::fields::synonyms::{
-    self, IN_LOGS, IN_QUEUES, IN_REGISTERS, IN_SETS, Translations, standard_name,
-};
+use crate::fields::synonyms::{self, IN_LOGS, IN_QUEUES, IN_REGISTERS, IN_SETS, Translations, standard_name};
 use hearsay_history::History;
 use hearsay_history::event::EventType;
 use hearsay_history::event::Function;
@@ -23,6 +20,7 @@ use hearsay_history::recording::conditions::Condition;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::pairing::RecordedOperation;
 use hearsay_history::recording::{Process, Recording};
+use hearsay_models::checker::read_results;
 use hearsay_models::selection::applicable::applicable;
 
 pub(super) fn translate<'r>(operations: &[RecordedOperation<'r>], edits: &mut Edits<'r>) {

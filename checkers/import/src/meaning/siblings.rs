@@ -2,11 +2,11 @@
 
 use super::absence::observed;
 use super::edits::{Edits, by_key};
-use hearsay_models::checker::read_results::collects_writes;
 use crate::fields::functions::is_write;
 use hearsay_history::History;
 use hearsay_history::recording::pairing::RecordedOperation;
 use hearsay_history::util::text::shell_quoted;
+use hearsay_models::checker::read_results::collects_writes;
 
 /// Makes violations uncertain if writes seem to replace each other: the last reads lack at least a
 /// quarter of all values.

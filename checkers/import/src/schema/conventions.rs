@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::expectations::is_filled;
 use super::mapping::{Mapping, Style, Use};
 use super::profile::Sample;
-use hearsay_models::datatypes::locks;
 use crate::fields::functions;
 use crate::fields::outcome::{self, Signal};
 use crate::fields::roles::Role;
 use crate::fields::row::Row;
 use hearsay_history::recording::datum::Datum;
+use hearsay_models::datatypes::locks;
 
 #[derive(Debug, Default)]
 pub(crate) struct Conventions {

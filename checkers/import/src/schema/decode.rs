@@ -12,7 +12,6 @@ use super::effects;
 use super::mapping::{Layout, Mapping, Use};
 use super::slots::{Slot, Slots};
 use super::spelling::Spelling;
-use hearsay_models::datatypes::locks;
 use crate::fields::marks::Mark;
 use crate::fields::outcome::{self, Signal};
 use crate::fields::reply::Cause;
@@ -25,6 +24,7 @@ use hearsay_history::event::EventType;
 use hearsay_history::recording::clients::is_nemesis;
 use hearsay_history::recording::datum::{Datum, Text};
 use hearsay_history::recording::{Process, Record};
+use hearsay_models::datatypes::locks;
 
 /// The number of function names that a reading lists.
 const FUNCTIONS_MAX: usize = 64;

@@ -7,7 +7,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::profile::Sample;
-use hearsay_models::datatypes::locks;
 use crate::fields::functions;
 use crate::fields::outcome::{self, Signal};
 use crate::fields::roles::{FieldMap, Role, split_unit};
@@ -18,6 +17,7 @@ use crate::metadata::HINTS_FIELD;
 use hearsay_history::recording::conditions::Condition;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::versions::ReportedVersions;
+use hearsay_models::datatypes::locks;
 
 /// How the rows of a file relate to operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

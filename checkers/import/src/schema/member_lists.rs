@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use super::mapping::{Layout, Mapping, Style, Use};
 use super::profile::Sample;
-use hearsay_models::datatypes::gossip::members;
 use crate::fields::functions;
 use crate::fields::reply::text_of;
 use crate::fields::roles::{FieldMap, Role};
 use crate::fields::row::Row;
+use hearsay_models::datatypes::gossip::members;
 
 /// Finds a field whose lists mostly name the nodes that wrote the rows. Its rows become samples of `view`,
 /// for which one time is enough.

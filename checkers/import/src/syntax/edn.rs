@@ -39,6 +39,7 @@ pub struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
+    /// Creates a cursor at the start of `bytes`. `ended` says whether the file ends with them.
     pub fn new(bytes: &'a [u8], ended: bool) -> Cursor<'a> {
         Cursor { bytes, at: 0, ended, open_items: Vec::new() }
     }
@@ -540,6 +541,7 @@ fn qualify_keys(space: &str, entries: Vec<(Datum, Datum)>, names: &mut Names) ->
     Datum::Map(entries)
 }
 
+/// Whether a byte ends a token.
 #[inline]
 pub fn is_delimiter(byte: u8) -> bool {
     const IS_DELIMITER: [bool; 256] = {

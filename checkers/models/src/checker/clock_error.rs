@@ -7,13 +7,13 @@
 pub(crate) use hearsay_support::durations::format_duration;
 
 use super::case::Case;
-use hearsay_history::History;
-use hearsay_history::event::RunHistory;
-use hearsay_history::time_bounds::Bound;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::witness::Orders;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
+use hearsay_history::event::RunHistory;
+use hearsay_history::time_bounds::Bound;
 use std::collections::BTreeMap;
 
 /// Explains that a clock error needs timestamps. `error` is the formatted duration.

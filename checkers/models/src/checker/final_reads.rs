@@ -9,13 +9,13 @@
 use std::collections::BTreeMap;
 
 use super::read_results::{is_final_read, is_read};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::Process;
 use hearsay_history::recording::datum::{Datum, Text};
 use hearsay_history::recording::pairing::OperationFields;
 use hearsay_history::summary::OperationSummary;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The shortest pause that counts as a wait for convergence.
 const WAIT_NANOS_MIN: u64 = 1_000_000_000;
@@ -39,8 +39,11 @@ pub enum Finality {
 /// A read with any outcome.
 #[derive(Clone, Copy)]
 pub struct Attempt<'a> {
+    /// The read.
     pub operation: &'a OperationSummary,
+    /// The node that was asked, if the history names it.
     pub node: Option<&'a Text>,
+    /// Whether the history marks the read as final.
     pub is_marked: bool,
 }
 

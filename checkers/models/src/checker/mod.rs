@@ -17,10 +17,10 @@ pub mod shape;
 pub mod vocabulary;
 pub mod workload;
 
-use hearsay_history::History;
 use crate::verdict::Verdict;
 use context::Context;
 use guarantee::{Evidence, Guarantee};
+use hearsay_history::History;
 
 use vocabulary::Vocabulary;
 

@@ -7,14 +7,14 @@
 //! are ordered by their positions in the history, not by their timestamps.
 
 use super::context::Context;
+use crate::verdict::combine::Vacuous;
+use crate::verdict::reason::{Inconclusive, Reason};
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::summary::OperationSummary;
 use hearsay_history::util::text::{self, counted};
-use crate::verdict::combine::Vacuous;
-use crate::verdict::reason::{Inconclusive, Reason};
-use crate::verdict::{Judgement, Verdict};
 
 /// The maximum number of elements that a message lists. The rest are counted.
 const LISTED_ELEMENTS_MAX: usize = 5;

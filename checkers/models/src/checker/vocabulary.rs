@@ -74,7 +74,9 @@ pub enum Problem {
 /// An operation that does not fit a model.
 #[derive(Clone, Copy, Debug)]
 pub struct Mismatch<'r> {
+    /// The operation.
     pub operation: PairedOperation<'r>,
+    /// The reason why it does not fit.
     pub problem: Problem,
 }
 

@@ -20,12 +20,12 @@ use super::write_order::WriteOrder;
 use crate::checker::case::{Case, FinalState};
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, Domain, OrderOfWrites, Properties, TimeOrder};
-use hearsay_history::by_key::run_keys;
-use hearsay_history::event::{Function, OpIndex, Operation, Outcome};
-use hearsay_history::util::text::{counted, format_value, listed};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::by_key::run_keys;
+use hearsay_history::event::{Function, OpIndex, Operation, Outcome};
+use hearsay_history::util::text::{counted, format_value, listed};
 
 /// The `acknowledged-writes` model.
 pub(crate) const CHECKER: Checker = Checker {

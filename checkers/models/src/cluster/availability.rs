@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 
 use crate::checker::case::{Case, Phase};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing};
-use hearsay_history::event::Outcome;
-use hearsay_history::util::text::{self, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::event::Outcome;
+use hearsay_history::util::text::{self, counted};
 
 /// The `availability` model.
 pub(crate) const CHECKER: Checker = Checker {

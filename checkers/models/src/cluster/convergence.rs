@@ -19,12 +19,12 @@ use super::write_order::WriteOrder;
 use crate::checker::case::{Case, FinalEntry, FinalState};
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing};
-use hearsay_history::by_key::{Origin, run_keys};
-use hearsay_history::event::{Function, OpIndex, Operation};
-use hearsay_history::util::text::{counted, format_seconds, listed};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::by_key::{Origin, run_keys};
+use hearsay_history::event::{Function, OpIndex, Operation};
+use hearsay_history::util::text::{counted, format_seconds, listed};
 
 /// The `convergence` model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -11,16 +11,16 @@ use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
 use crate::checker::read_results::is_read;
 use crate::checker::vocabulary::Vocabulary;
 use crate::checker::{Checker, Domain, per_key};
+use crate::registers::atomicity::linearizable;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::{Function, Outcome};
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::summary::OperationSummary;
-use crate::registers::atomicity::linearizable;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The substitute for `acknowledged-writes`.
 pub(crate) const DURABLE: Checker = Checker {

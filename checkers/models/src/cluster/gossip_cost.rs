@@ -10,10 +10,10 @@
 
 use crate::checker::case::{Case, Gossip};
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
-use hearsay_history::util::text;
 use crate::verdict::options::{CheckOptions, GossipBounds};
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::util::text;
 
 /// The `gossip-cost` model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -5,10 +5,10 @@
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
-use hearsay_history::util::text::{self, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::util::text::{self, counted};
 
 /// The `hints-drained` model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -8,10 +8,10 @@
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
-use hearsay_history::util::text::{counted, listed};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::util::text::{counted, listed};
 
 /// The `second-exchange-empty` model.
 pub(crate) const CHECKER: Checker = Checker {

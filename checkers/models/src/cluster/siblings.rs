@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::Facts;
 use crate::checker::case::{FinalEntry, FinalState};
+use crate::verdict::options::CheckOptions;
 use hearsay_history::event::{Function, OpIndex, Operation, Outcome, RunHistory};
 use hearsay_history::siblings::{parse, values_read};
-use crate::verdict::options::CheckOptions;
 
 pub(crate) const ASSUMPTION: &str = "A write replaces only the siblings that its client has read.";
 

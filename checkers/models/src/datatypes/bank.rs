@@ -18,15 +18,15 @@ use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary, has_invocation};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, RefutedBy, TimeOrder, per_key};
+use crate::verdict::options::DataOptions;
+use crate::verdict::reason::{Inconclusive, Reason};
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::ignorable::is_acknowledgement;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::options::DataOptions;
-use crate::verdict::reason::{Inconclusive, Reason};
-use crate::verdict::{Judgement, Verdict};
 
 /// The `bank` model.
 pub(crate) const CHECKER: Checker = Checker {

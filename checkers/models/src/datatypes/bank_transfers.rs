@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use super::bank::{self, account_name, number, parse_reads, parties};
 use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::reason::{Inconclusive, Reason};
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::{Inconclusive, Reason};
-use crate::verdict::{Judgement, Verdict};
 
 /// The `bank-transfers` model. Users must name it, because snapshot isolation allows stale reads.
 pub(crate) const CHECKER: Checker = Checker {

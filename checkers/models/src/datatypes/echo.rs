@@ -8,12 +8,12 @@
 use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `echo` model.
 pub(crate) const CHECKER: Checker = Checker {

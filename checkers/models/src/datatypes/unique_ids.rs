@@ -9,12 +9,12 @@ use crate::checker::context::Context;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, RefutedBy, TimeOrder, per_key};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::capitalized;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `unique-ids` model.
 pub(crate) const CHECKER: Checker = Checker {

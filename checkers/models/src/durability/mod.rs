@@ -11,9 +11,9 @@ mod transactions;
 
 use crate::checker::case::Case;
 use crate::checker::per_key::operation_label;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::event::OpIndex;
 use hearsay_history::operation::PairedOperation;
-use crate::verdict::{Judgement, Verdict};
 
 /// The name of the phase in which a run makes its final reads.
 const FINAL_READS: &str = "final-reads";

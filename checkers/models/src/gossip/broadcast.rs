@@ -15,9 +15,9 @@ use super::conclusion::{Conclusion, Findings, seconds};
 use super::state::{NodeState, State};
 use super::update::{Item, Node};
 use super::{BROADCAST, CONVERGENCE};
+use crate::verdict::Verdict;
 use hearsay_history::event::Outcome;
 use hearsay_history::util::text::counted;
-use crate::verdict::Verdict;
 
 /// The publishes of a history, by message.
 type Publishes<'a> = BTreeMap<u64, &'a Change>;

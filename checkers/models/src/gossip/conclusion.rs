@@ -9,9 +9,9 @@ use super::CORRUPT_KIND;
 use super::changes::Changes;
 use super::state::State;
 use crate::cluster::final_state::READ_DIFFERS;
-use hearsay_history::event::OpIndex;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, KindCount, Verdict};
+use hearsay_history::event::OpIndex;
 
 /// The violations of one kind, with the explanation of the first.
 #[derive(Debug)]

@@ -18,11 +18,11 @@ use crate::cluster::final_state::{READ_DIFFERS, find_differing_read, find_lost_c
 use crate::cluster::repairs::{Arrival, Repairs};
 use crate::cluster::siblings::{self, SiblingCounts, WrongSibling, find_wrong_siblings};
 use crate::cluster::write_order::WriteOrder;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::by_key::{Origin, RunKey, run_keys};
 use hearsay_history::event::{OpIndex, Operation, Outcome};
 use hearsay_history::siblings::encode_siblings;
 use hearsay_history::util::text::counted;
-use crate::verdict::{Judgement, Verdict};
 
 /// The maximum number of replicas that an explanation lists.
 const LISTED_MAX: usize = 8;

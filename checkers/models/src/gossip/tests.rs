@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::*;
-use hearsay_history::event::{Function, OpIndex, Operation, Outcome, ProcessId};
-use crate::verdict::Judgement::{Holds, Unknown, Violated};
-use crate::verdict::{Judgement, Verdict};
 use crate::checker::case::Case;
 use crate::checker::semantics::{ClockFault, Semantics};
+use crate::verdict::Judgement::{Holds, Unknown, Violated};
+use crate::verdict::{Judgement, Verdict};
+use hearsay_history::event::{Function, OpIndex, Operation, Outcome, ProcessId};
 
 #[derive(Clone, Copy, PartialEq)]
 enum Topic {

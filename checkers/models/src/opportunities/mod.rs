@@ -10,9 +10,9 @@ mod transactions;
 
 use crate::checker::case::Case;
 use crate::checker::per_key::all_operations;
-use hearsay_history::History;
 use crate::selection::registry::find;
 use crate::transactions::level::Level;
+use hearsay_history::History;
 
 /// The opportunities that a history gave a system to violate one model.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,11 +11,11 @@ use std::collections::BTreeMap;
 
 use super::Opportunity;
 use super::spans::{Span, Spans, concurrent, concurrent_or_following, following};
+use crate::transactions::level::{Cycles, Level};
+use crate::verdict::anomaly::Anomaly;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::transactions::micro_operations::{Function, list_items, parse_micro_operation};
-use crate::transactions::level::{Cycles, Level};
-use crate::verdict::anomaly::Anomaly;
 
 /// The number of keys per transaction from which pairs are formed. The limit keeps the cost linear.
 const PAIRED_KEYS_MAX: usize = 12;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::event::{Function, Outcome, RunHistory};
 use hearsay_history::versions::ReportedVersions;
-use crate::verdict::{Judgement, Verdict};
 
 /// Makes the verdict a violation if a read returned a tombstone that only a failed delete explains.
 pub(crate) fn check(history: &RunHistory, versions: &ReportedVersions, mut verdict: Verdict) -> Verdict {

@@ -16,11 +16,11 @@
 use super::reads_from::{Graph, INITIAL, Node, UNKNOWN};
 use super::zones::zones_by_key;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::event::Outcome;
 use hearsay_history::registers::{Clock, OPEN, Registers};
 use hearsay_history::util::hash::{Table, hash_pair};
 use hearsay_history::util::text::counted;
-use crate::verdict::{Judgement, Verdict};
 
 /// Returns the verdict `holds` if the zone test proves that the history is linearizable. Returns
 /// `None` if the full check must decide.
@@ -77,7 +77,9 @@ pub(crate) fn has_one_order(graph: &Graph<'_>) -> bool {
 /// The amount of checked data, which the verdict reports as its evidence.
 #[derive(Clone, Copy, Debug)]
 pub struct Counts {
+    /// The number of keys.
     pub keys: u64,
+    /// The number of successful reads.
     pub reads: u64,
     /// The number of writes and deletes that may have taken effect.
     pub changes: u64,

@@ -1,10 +1,10 @@
 //! Gives the register models their input, or says why a history has none.
 
+use crate::verdict::Verdict;
+use crate::verdict::reason::Reason;
 use hearsay_history::History;
 use hearsay_history::registers::NotRegisters;
 use hearsay_history::registers::Registers;
-use crate::verdict::Verdict;
-use crate::verdict::reason::Reason;
 
 /// Runs `check` if the history consists of reads, writes and deletes.
 pub(crate) fn with_registers(

@@ -9,12 +9,12 @@
 //! To test the second condition, take the writes that completed before the read started, and find
 //! the one that started last. Every write that completed before that start is overwritten.
 
-use hearsay_history::event::Function;
-use hearsay_history::registers::{Clock, OPEN, RegisterOp, Registers};
-use hearsay_history::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::event::Function;
+use hearsay_history::registers::{Clock, OPEN, RegisterOp, Registers};
+use hearsay_history::util::text::counted;
 
 /// The register semantics to check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

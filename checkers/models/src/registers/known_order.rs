@@ -12,11 +12,11 @@ use super::visibility::cycles::{EdgeGraph, EdgeKind, Overwrite};
 use super::visibility::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
 use crate::checker::guarantee::Guarantee;
 use crate::checker::semantics::Semantics;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::event::Function;
 use hearsay_history::registers::{OPEN, Registers};
 use hearsay_history::util::hash::PairMap;
 use hearsay_history::util::text::capitalized;
-use crate::verdict::{Judgement, Verdict};
 
 /// The bounds on the position of one operation's version in the order of its key.
 #[derive(Clone, Copy)]

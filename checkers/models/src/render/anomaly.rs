@@ -8,8 +8,6 @@
 use hearsay_support::svg::{LINE, MARGIN, Panel, WRONG, arrow, heading, picture, shortened};
 use maud::html;
 
-use hearsay_history::History;
-use hearsay_history::transactions::TransactionHistory;
 use crate::transactions::checker::transactions;
 use crate::transactions::finding::Finding;
 use crate::transactions::inference::findings::transaction_text;
@@ -17,6 +15,8 @@ use crate::transactions::isolation::check::LevelChecker;
 use crate::transactions::isolation::exemptions::check_with_exemptions;
 use crate::transactions::level::Level;
 use crate::verdict::options::CheckOptions;
+use hearsay_history::History;
+use hearsay_history::transactions::TransactionHistory;
 
 /// The width of a character, in pixels.
 const CHAR_WIDTH: f64 = 8.0;

@@ -13,13 +13,13 @@ use super::lanes::{Highlights, lanes};
 use super::operations::{RenderedOperations, Span};
 use super::overview::overview;
 use crate::checker::case::Case;
-use hearsay_history::event::OpIndex;
 use crate::selection::linearization::linearizations;
 use crate::transactions::level::Level;
-use hearsay_history::util::text;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::witness::Linearization;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::event::OpIndex;
+use hearsay_history::util::text;
 
 /// The limit on operations in a timeline. Neighbors are added only while there are fewer.
 const SHOWN_MAX: usize = 60;

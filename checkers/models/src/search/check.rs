@@ -24,16 +24,16 @@ use super::shortcuts::{appends, duplicate_writes};
 use super::specs::append::{AppendCall, AppendModel};
 use super::specs::register::{CasRegister, LastVersions, RegisterCall};
 use super::tied_times::{TiedCalls, TiedResult, linearize_with_ties};
-use hearsay_history::History;
-use hearsay_history::by_key::KeyHistory;
-use hearsay_history::empty_reads::INITIAL_ZERO_ASSUMPTION;
-use hearsay_history::registers::Registers;
-use hearsay_history::util::text::{self, counted};
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
 use crate::verdict::combine::Vacuous;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason, no_real_time};
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
+use hearsay_history::by_key::KeyHistory;
+use hearsay_history::empty_reads::INITIAL_ZERO_ASSUMPTION;
+use hearsay_history::registers::Registers;
+use hearsay_history::util::text::{self, counted};
 
 /// The maximum number of register values for which minimization tries every value as the starting
 /// state.

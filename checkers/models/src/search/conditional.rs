@@ -14,15 +14,15 @@ use super::frontier::{Called, Effect, Ended, Limits, SequentialModel, linearize}
 use super::objects::{Cited, Object, brief, version};
 use super::specs::conditional::{ConditionalCall, ConditionalRegister, NIL, State};
 use crate::checker::per_key::has_nothing_to_judge;
+use crate::verdict::budget::Budget;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::{Inconclusive, Reason};
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::{Function, Outcome};
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::conditions::{Condition, Refusal, has_condition};
 use hearsay_history::recording::datum::Datum;
-use crate::verdict::budget::Budget;
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{Inconclusive, Reason};
-use crate::verdict::{Judgement, Verdict};
 
 /// The first attempt lets an indeterminate write take effect only during this many further calls.
 const PROMPT_CALLS: usize = 64;

@@ -23,9 +23,9 @@ use hearsay_support::sizes::format_size;
 
 use super::state_space::{ModelSpace, StateSpace, States, Usage};
 use super::trail::{self, EMPTY_TRAIL, Trails};
-use hearsay_history::util::hash::{Table, hash_pair};
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
 use crate::verdict::reason::{Inconclusive, Reason};
+use hearsay_history::util::hash::{Table, hash_pair};
 
 /// The maximum number of calls in flight at once, including indeterminate calls.
 const SLOTS: usize = 128;

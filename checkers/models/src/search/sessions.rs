@@ -15,13 +15,13 @@ use super::frontier::{Called, Ended, Limits, SequentialModel, linearize};
 use super::objects::{Calls, Object, describer, objects};
 use super::specs::append::AppendModel;
 use super::specs::register::{CasRegister, RegisterCall};
-use hearsay_history::History;
-use hearsay_history::empty_reads::INITIAL_ZERO_ASSUMPTION;
-use hearsay_history::event::ProcessId;
 use crate::verdict::Verdict;
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
+use hearsay_history::History;
+use hearsay_history::empty_reads::INITIAL_ZERO_ASSUMPTION;
+use hearsay_history::event::ProcessId;
 
 /// The kind of violation.
 const KIND: &str = "not-sequential";

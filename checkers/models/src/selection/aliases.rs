@@ -9,10 +9,10 @@ use super::registry::{self, checkers};
 use super::uncertain_order;
 use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
-use hearsay_history::History;
 use crate::transactions::level::Level;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
 
 /// Each alias with the name of its model.
 const ALIASES: [(&str, &str); 20] = [

@@ -18,12 +18,12 @@ use crate::checker::vocabulary::{Misfit, Mismatch, Problem, Vocabulary};
 use crate::checker::workload::{Workload, has_repeated_operation};
 use crate::checker::{Checker, Domain};
 use crate::datatypes::locks::{fenced_lock, is_lock_workload, mutex};
-use hearsay_history::History;
-use hearsay_history::event::Function;
-use hearsay_history::recording::Recording;
 use crate::registers::atomicity::linearizable;
 use crate::transactions::level::Level;
 use crate::verdict::options::CheckOptions;
+use hearsay_history::History;
+use hearsay_history::event::Function;
+use hearsay_history::recording::Recording;
 
 /// Returns the names of the models that apply to a case.
 pub fn models_of(case: &Case) -> Vec<&'static str> {

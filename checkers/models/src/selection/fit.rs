@@ -8,10 +8,10 @@ use crate::checker::{Checker, Domain};
 use crate::cluster::final_values;
 use crate::datatypes::counters::counter;
 use crate::transactions::level::Level;
-use hearsay_history::util::text::listed;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
+use hearsay_history::util::text::listed;
 
 /// Checks the model in the form that suits the history. If the model does not fit, the verdict names
 /// those that do.

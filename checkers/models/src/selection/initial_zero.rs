@@ -9,12 +9,12 @@ use crate::checker::Checker;
 use crate::checker::context::Context;
 use crate::checker::per_key::has_nothing_to_judge;
 use crate::checker::read_results::is_write;
-use hearsay_history::History;
-use hearsay_history::recording::datum::Datum;
 use crate::registers::atomicity::linearizable;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
+use hearsay_history::recording::datum::Datum;
 
 const ZERO_AS_DELETE: &str = "A write of 0 restores the initial value, so it counts as a delete, and 0 counts as null.";
 

@@ -11,12 +11,12 @@
 use super::preparation::PreparedCase;
 use super::registry::find;
 use crate::checker::case::Case;
-use hearsay_history::History;
 use crate::transactions::checker::has_transactions;
 use crate::transactions::level::Level;
-use hearsay_history::util::text::listed;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
+use hearsay_history::util::text::listed;
 
 /// In a longer history, a model that implies a violated one gets no counterexample of its own.
 const EXPLAINED_OPERATIONS_MAX: usize = 2_000;

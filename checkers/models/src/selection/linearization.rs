@@ -22,7 +22,6 @@ use super::preparation::PreparedCase;
 use super::registry::find;
 use crate::checker::case::Case;
 use crate::checker::context::Context;
-use hearsay_history::History;
 use crate::registers::atomicity::linearizable;
 use crate::registers::versions::witness;
 use crate::search::conditional::{self, Register};
@@ -36,6 +35,7 @@ use crate::transactions::serial_order;
 use crate::verdict::Judgement;
 use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;
+use hearsay_history::History;
 
 pub use crate::verdict::witness::{Linearization, Orders};
 

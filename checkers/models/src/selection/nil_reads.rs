@@ -10,11 +10,11 @@ use super::uncertain_order;
 use crate::checker::Checker;
 use crate::checker::context::Context;
 use crate::checker::per_key::has_nothing_to_judge;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::interpretation::NilReads;
-use crate::verdict::{Judgement, Verdict};
 
 /// Checks a history, and interprets nil reads according to the options or the format.
 pub(crate) fn check_model(checker: &Checker, history: &History<'_>, context: &Context<'_>) -> Verdict {

@@ -21,16 +21,16 @@ use crate::checker::per_key::has_nothing_to_judge;
 use crate::checker::read_results::{is_final_read, is_read};
 use crate::checker::vocabulary::{Problem, Vocabulary};
 use crate::checker::{Checker, Domain};
+use crate::registers::atomicity::{linearizable, sequential};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::empty_reads::INITIAL_ZERO_ASSUMPTION;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::conditions::has_condition;
 use hearsay_history::recording::interpretation::NilReads;
-use crate::registers::atomicity::{linearizable, sequential};
 use hearsay_history::util::text::counted;
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 const NEEDS_GENERAL_VALUES: &str =
     "This model needs a history of general operations and values, and the input has none.";

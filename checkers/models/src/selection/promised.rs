@@ -9,14 +9,14 @@ use super::preparation::PreparedCase;
 use super::registry::find;
 use crate::checker::Domain;
 use crate::checker::case::Case;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::columns::EventView;
 use hearsay_history::event::EventType;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::{Record, Recording};
 use hearsay_history::util::text::listed;
-use crate::verdict::options::CheckOptions;
-use crate::verdict::{Judgement, Verdict};
 
 const EVENTUAL: &str = "eventual";
 const LINEARIZABLE: &str = "linearizable";
@@ -41,6 +41,7 @@ pub fn promise_of(workload: &str) -> Option<&'static str> {
     WORKLOADS.iter().find(|(name, _)| *name == workload).map(|(_, model)| *model)
 }
 
+/// Whether a name is that of an isolation level.
 pub fn is_isolation_level(model: &str) -> bool {
     find(model).is_some_and(|checker| matches!(checker.domain, Domain::Transactions))
 }
@@ -82,6 +83,7 @@ impl TestSettings {
         promise_of(self.workload.as_deref()?)
     }
 
+    /// Whether the workload is Maelstrom's linearizable key-value store.
     pub fn is_lin_kv(&self) -> bool {
         self.promise() == Some(LINEARIZABLE)
     }

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use super::sessions::depends_on_sessions;
 use crate::checker::case::Case;
 use crate::checker::per_key::has_nothing_to_judge;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::event::EventType;
 use hearsay_history::recording::alternatives::{Alternatives, Answers, Question, Scope};
 use hearsay_history::recording::{Record, Recording};
 use hearsay_history::util::text::shell_quoted;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The maximum number of readings that are compared for one verdict.
 const READINGS_MAX: usize = 64;

@@ -14,9 +14,6 @@ use crate::checker::guarantee::SessionGuarantee;
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, TimeOrder};
 use crate::datatypes::key_value::scans;
-use hearsay_history::History;
-use hearsay_history::recording::interpretation::NilReads;
-use hearsay_history::registers::Registers;
 use crate::registers::failed_deletes;
 use crate::registers::known_order::KnownOrder;
 use crate::registers::sessions::siblings::{self, Scope};
@@ -29,6 +26,9 @@ use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
+use hearsay_history::recording::interpretation::NilReads;
+use hearsay_history::registers::Registers;
 
 /// The models that have a meaning for registers with siblings.
 const SIBLING_SCOPES: [(&str, Scope); 5] = [

@@ -23,14 +23,14 @@ use crate::checker::clock_error::{
 use crate::checker::context::Context;
 use crate::checker::per_key::has_nothing_to_judge;
 use crate::checker::{Checker, Domain, TimeOrder};
-use hearsay_history::History;
-use hearsay_history::event::EventType;
-use hearsay_history::recording::Process;
-use hearsay_history::time_bounds::Bound;
 use crate::registers::versions::check::check_guarantee;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
+use hearsay_history::event::EventType;
+use hearsay_history::recording::Process;
+use hearsay_history::time_bounds::Bound;
 
 /// The strongest model that is implied by this one and needs no order between processes.
 fn implied_session_model(checker: &Checker) -> Option<&'static Checker> {

@@ -13,14 +13,14 @@ use super::registry::checkers;
 use super::vocabularies;
 use crate::checker::vocabulary::{Mismatch, Problem, Vocabulary};
 use crate::checker::{Checker, Domain, RefutedBy};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::ignorable::is_ignorable;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::util::text::capitalized;
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 fn is_ignored(operation: &PairedOperation<'_>, ignored: &[String]) -> bool {
     ignored.iter().any(|name| name == operation.f())

@@ -10,11 +10,11 @@ use super::finding::{Finding, LevelVerdict};
 use super::isolation::check::LevelChecker;
 use super::isolation::exemptions::check_with_exemptions;
 use super::level::Level;
-use hearsay_history::transactions::TransactionHistory;
 use crate::verdict::Judgement;
 use crate::verdict::anomaly::Anomaly;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
+use hearsay_history::transactions::TransactionHistory;
 
 /// The verdicts of all isolation levels for a history, and its anomalies.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,13 +9,13 @@ use super::isolation::check::LevelChecker;
 use super::isolation::exemptions::{ExemptedVerdict, check_with_exemptions};
 use super::level::Level;
 use crate::checker::{Checker, Domain, OrderOfWrites, Properties};
+use crate::verdict::Verdict;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::{Inconclusive, Reason};
 use hearsay_history::History;
 use hearsay_history::transactions::TransactionHistory;
 use hearsay_history::transactions::converter::is_transaction;
 use hearsay_history::util::text::counted;
-use crate::verdict::Verdict;
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{Inconclusive, Reason};
 
 /// Returns the registry entry of the level with the index `LEVEL` in `Level::ALL`. The index is a
 /// const parameter because `check` is a function pointer, which cannot capture a variable.

@@ -1,12 +1,12 @@
 //! The results of an isolation check: the anomalies found and the verdict for each level.
 
 use super::level::Level;
-use hearsay_history::event::OpIndex;
-use hearsay_history::transactions::TransactionId;
-use hearsay_history::util::text::capitalized;
 use crate::verdict::Judgement;
 use crate::verdict::anomaly::Anomaly;
 use crate::verdict::reason::{Inconclusive, Reason};
+use hearsay_history::event::OpIndex;
+use hearsay_history::transactions::TransactionId;
+use hearsay_history::util::text::capitalized;
 
 /// An edge of a dependency cycle: the reason why one transaction must precede another.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -39,13 +39,13 @@ pub mod level;
 pub(crate) mod serial_order;
 pub mod vocabulary;
 
-pub use hearsay_history::transactions::TransactionsError;
-pub use hearsay_history::transactions::{
-    MicroOp, Transaction, TransactionHistory, TransactionHistoryBuilder, TransactionId, Value, notation,
-};
 pub use crate::verdict::allowed_anomalies::{Allowed, UnknownAnomaly, anomaly_names};
 pub use crate::verdict::anomaly::{Anomaly, Scope};
 pub use crate::verdict::options::TransactionOptions;
 pub use analysis::{Analysis, analyse};
 pub use finding::{Finding, FindingEdge, LevelVerdict};
+pub use hearsay_history::transactions::TransactionsError;
+pub use hearsay_history::transactions::{
+    MicroOp, Transaction, TransactionHistory, TransactionHistoryBuilder, TransactionId, Value, notation,
+};
 pub use level::Level;

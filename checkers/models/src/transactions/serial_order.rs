@@ -15,11 +15,11 @@ use super::isolation::check::LevelChecker;
 use super::isolation::duplicate_writes::{self, Searched};
 use super::isolation::search::Outcome::Order;
 use super::level::{Cycles, Level};
+use crate::verdict::anomaly::Scope;
+use crate::verdict::options::CheckOptions;
 use hearsay_history::History;
 use hearsay_history::event::{OpIndex, Outcome};
 use hearsay_history::transactions::{MicroOp, TransactionHistory, TransactionId, Value};
-use crate::verdict::anomaly::Scope;
-use crate::verdict::options::CheckOptions;
 
 /// Returns true if the level requires a serial order.
 pub(crate) fn is_serial(level: Level) -> bool {

@@ -10,8 +10,7 @@ use hearsay_history::transactions::converter::{is_transaction, micro_operations}
 use hearsay_history::transactions::micro_operations::{Function, list_items, parse_micro_operation};
 
 /// The operations that the isolation levels understand. The name of the function does not matter.
-pub static OPERATIONS: Vocabulary =
-    Vocabulary { conflicts, ..Vocabulary::of(&[Signature::any(is_transaction)]) };
+pub static OPERATIONS: Vocabulary = Vocabulary { conflicts, ..Vocabulary::of(&[Signature::any(is_transaction)]) };
 
 /// Finds the transactions that contain anything other than reads, writes and appends of single
 /// keys.

@@ -4,6 +4,12 @@
 //! collector therefore accepts only operations that its models understand and that no other model
 //! would recognize as its own. It gives up at the first operation that might be different.
 
+use hearsay_history::operation::PairedOperation;
+use hearsay_history::recording::Recording;
+use hearsay_history::recording::datum::Datum;
+use hearsay_history::recording::format::Format;
+use hearsay_history::transactions::converter::Converter;
+use hearsay_history::transactions::micro_operations::{self, list_items, parse_micro_operation};
 use hearsay_models::checker::Checker;
 use hearsay_models::checker::case::Case;
 use hearsay_models::checker::shape::is_composite;
@@ -11,12 +17,6 @@ use hearsay_models::datatypes::logs::log;
 use hearsay_models::datatypes::logs::messages::{self, Messages};
 use hearsay_models::datatypes::sets::history::SetHistoryBuilder;
 use hearsay_models::datatypes::sets::{set, set_full};
-use hearsay_history::operation::PairedOperation;
-use hearsay_history::recording::Recording;
-use hearsay_history::recording::datum::Datum;
-use hearsay_history::recording::format::Format;
-use hearsay_history::transactions::converter::Converter;
-use hearsay_history::transactions::micro_operations::{self, list_items, parse_micro_operation};
 use hearsay_models::selection::applicable::{applicable, isolation_levels};
 use hearsay_models::selection::check::{judge, note_alias};
 use hearsay_models::selection::lattice::{Lattice, strongest_by};

@@ -23,17 +23,17 @@ mod window;
 
 use std::io::{self, Read};
 
-use hearsay_models::checker::case::Case;
+use collectors::{Checked, Request};
+use hearsay_history::recording::format::Format;
 use hearsay_import::format_of;
 use hearsay_import::importer::Description;
 use hearsay_import::options::Settings;
 use hearsay_import::ordered::{FileSummary, Sample, read_records, read_sample};
-use hearsay_history::recording::format::Format;
+use hearsay_models::checker::case::Case;
 use hearsay_models::selection::lattice::Lattice;
 use hearsay_models::selection::linearization::{Linearization, linearizations};
 use hearsay_models::verdict::Verdict;
 use hearsay_models::verdict::options::CheckOptions;
-use collectors::{Checked, Request};
 use window::Window;
 
 /// A low estimate of the bytes that the two records of an operation take in a file.

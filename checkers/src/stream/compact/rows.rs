@@ -8,11 +8,7 @@ use std::io::Read;
 
 use super::CompactCheck;
 use super::collectors::Request;
-use hearsay_models::checker::case::Case;
-use hearsay_models::checker::workload::has_repeated_operation;
-use hearsay_import::assembly::intervals::{Interval, schedule};
-use hearsay_import::assembly::sort::origin_note;
-use hearsay_import::options::Settings;
+use crate::stream::imported::has_further_meaning;
 use hearsay_history::History;
 use hearsay_history::event::EventType;
 use hearsay_history::paired::Source;
@@ -21,11 +17,15 @@ use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::interpretation::NilReads;
 use hearsay_history::recording::{Process, Record, Recording};
 use hearsay_history::sources::StreamBuilder;
+use hearsay_history::util::text::UNIX_TIME_MIN;
+use hearsay_import::assembly::intervals::{Interval, schedule};
+use hearsay_import::assembly::sort::origin_note;
+use hearsay_import::options::Settings;
+use hearsay_models::checker::case::Case;
+use hearsay_models::checker::workload::has_repeated_operation;
 use hearsay_models::registers::atomicity::linearizable;
 use hearsay_models::selection::check::note_alias;
 use hearsay_models::selection::lattice;
-use crate::stream::imported::has_further_meaning;
-use hearsay_history::util::text::UNIX_TIME_MIN;
 use hearsay_models::verdict::options::CheckOptions;
 
 /// The peak memory for an operation without its texts: its row, its events and its check.

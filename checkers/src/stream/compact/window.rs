@@ -6,11 +6,11 @@
 use std::collections::VecDeque;
 
 use super::collectors::Collector;
-use hearsay_import::ordered::Place;
 use hearsay_history::History;
 use hearsay_history::recording::Record;
 use hearsay_history::recording::clients::ByProcess;
 use hearsay_history::recording::pairing::{ClientState, RecordedOperation, Step, in_flight_note, reused_note};
+use hearsay_import::ordered::Place;
 
 /// Operations are collected when the window has this many, or when their values take this much memory.
 const BATCH_OPERATIONS: usize = 128;

@@ -1,6 +1,5 @@
 //! Joins the ignored fields with the operations, and describes their values.
 
-use hearsay_models::checker::read_results::is_read;
 use crate::fields::marks::Mark;
 use crate::fields::roles::{Role, split_unit};
 use crate::fields::row::Field;
@@ -14,6 +13,7 @@ use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::intern::ValueInterner;
 use hearsay_history::recording::pairing::RecordedOperation;
 use hearsay_history::util::hash::PairMap;
+use hearsay_models::checker::read_results::is_read;
 
 /// Up to this many cells are too few for statistics.
 pub(super) const FEW: usize = 4;

@@ -4,8 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::log::{Cell, Cells, Log};
-use hearsay_models::checker::final_reads::{self, Attempt, Finality, LastChange};
-use hearsay_models::checker::read_results::is_read;
 use crate::fields::reply::text_of;
 use crate::fields::roles::{Role, split_unit};
 use crate::meaning::absence::register_name;
@@ -14,6 +12,8 @@ use crate::schema::audit::is_location;
 use hearsay_history::ignorable::is_ignorable;
 use hearsay_history::recording::datum::{Datum, Text};
 use hearsay_history::summary::OperationSummary;
+use hearsay_models::checker::final_reads::{self, Attempt, Finality, LastChange};
+use hearsay_models::checker::read_results::is_read;
 
 /// A field with more values than this names replicas only if its values repeat often.
 const NODES_MAX: usize = 16;

@@ -1,13 +1,13 @@
 //! Recognizes a field with the values that reads returned. The field `value` then has what the test expected.
 
 use super::log::{Cell, Cells, FEW, Log};
-use hearsay_models::checker::shape::is_composite;
 use crate::fields::marks::Mark;
 use crate::fields::{numbers, outcome};
 use crate::meaning::edits::Edits;
 use crate::schema::expectations::is_filled;
 use hearsay_history::event::EventType;
 use hearsay_history::recording::datum::Datum;
+use hearsay_models::checker::shape::is_composite;
 
 /// A value is recent if at most this many changes of its key separate its write from a read.
 const RECENT_CHANGES: u32 = 4;

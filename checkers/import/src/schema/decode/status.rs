@@ -2,7 +2,6 @@
 
 use super::Decoder;
 
-use hearsay_models::datatypes::locks;
 use crate::fields::marks::Mark;
 use crate::fields::outcome::{self, Severity, Signal};
 use crate::fields::reading::ErrorMeaning;
@@ -19,6 +18,7 @@ use hearsay_history::event::EventType;
 use hearsay_history::recording::Record;
 use hearsay_history::recording::datum::{Datum, Text};
 use hearsay_history::util::text::shell_quoted;
+use hearsay_models::datatypes::locks;
 
 impl Decoder {
     pub(super) fn sort_cells<'r>(&mut self, row: &'r mut Row, fields: &Fields) -> Parsed<Slots<'r>> {

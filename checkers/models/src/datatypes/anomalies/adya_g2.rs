@@ -14,13 +14,13 @@ use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::EventType;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `adya-g2` model.
 pub(crate) const CHECKER: Checker = Checker {

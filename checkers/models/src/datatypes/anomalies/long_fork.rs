@@ -13,12 +13,12 @@ use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::{is_long_fork, micro_operations};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `long-fork` model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -13,15 +13,15 @@ use std::collections::BTreeMap;
 use super::counter::{CHECKER, change, has_assignments};
 use super::linearizable;
 use crate::checker::{final_reads, per_key};
+use crate::search::model::{Call, Model, check_as_recorded};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
-use crate::search::model::{Call, Model, check_as_recorded};
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// A convention for the results of increments.
 #[derive(Clone, Copy)]

@@ -10,18 +10,18 @@ use super::counter::{self, CHECKER, assigned, change, is_assignment};
 use super::increments::{self, Convention};
 use crate::checker::read_results::is_read;
 use crate::checker::{final_reads, per_key};
-use hearsay_history::History;
-use hearsay_history::event::Outcome;
-use hearsay_history::operation::PairedOperation;
-use hearsay_history::recording::conditions::Condition;
 use crate::search::check::{ObjectResult, PriorCounts, check_object, check_objects};
 use crate::search::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
 use crate::search::model::Call;
 use crate::search::objects::{Cited, Object};
-use hearsay_history::util::text::{capitalized, counted};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
+use hearsay_history::event::Outcome;
+use hearsay_history::operation::PairedOperation;
+use hearsay_history::recording::conditions::Condition;
+use hearsay_history::util::text::{capitalized, counted};
 
 /// A period is left to the search if more earlier adds than this may take effect in it.
 const CARRIED_ADDS_MAX: usize = 1_024;

@@ -31,14 +31,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::columns::EventView;
 use hearsay_history::event::EventType;
 use hearsay_history::recording::Process;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `broadcast` model.
 pub(crate) const CHECKER: Checker = Checker {

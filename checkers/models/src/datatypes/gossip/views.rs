@@ -32,15 +32,15 @@ use super::members::{self, Status, name};
 use crate::checker::context::Context;
 use crate::checker::shape::is_composite;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::options::DataOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::columns::EventView;
 use hearsay_history::event::EventType;
 use hearsay_history::recording::Process;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::counted;
-use crate::verdict::options::DataOptions;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `views` model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -14,13 +14,13 @@ use crate::checker::per_key::{self, IDLE_KEYS, operation_label};
 use crate::checker::read_results::is_read;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Function;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `monotonic-revisions` model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -31,14 +31,14 @@ use crate::checker::read_results::is_read;
 use crate::checker::semantics::Semantics;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `scans` model.
 pub(crate) const CHECKER: Checker = Checker {

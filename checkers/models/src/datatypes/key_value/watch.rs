@@ -25,13 +25,13 @@ use crate::checker::context::Context;
 use crate::checker::per_key::{self, operation_label};
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::{Function, Outcome, ProcessId};
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `watch` model.
 pub(crate) const CHECKER: Checker = Checker {

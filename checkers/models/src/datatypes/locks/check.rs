@@ -14,15 +14,15 @@ use super::operations::{
 use super::search::search;
 use crate::checker::context::Context;
 use crate::checker::per_key;
+use crate::search::frontier::Ended;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::Process;
-use crate::search::frontier::Ended;
 use hearsay_history::util::text::{capitalized, counted, format_seconds, listed};
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// Checks each lock of a case. `rules` returns the rules for a lock, or the reason why the model
 /// does not apply.

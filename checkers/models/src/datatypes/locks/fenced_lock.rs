@@ -16,10 +16,10 @@ use crate::checker::case::Case;
 use crate::checker::context::Context;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
-use hearsay_history::History;
-use hearsay_history::util::text::{capitalized, counted};
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
+use hearsay_history::util::text::{capitalized, counted};
 
 /// The `fenced-lock` model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -17,14 +17,14 @@ use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary, is_one_of, normalized_name};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing, per_key};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::{EventType, Outcome};
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::Process;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `leader-election` model.
 pub(crate) const CHECKER: Checker = Checker {

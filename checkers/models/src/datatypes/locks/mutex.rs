@@ -16,8 +16,8 @@ use super::operations;
 use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary, is_one_of};
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
-use hearsay_history::History;
 use crate::verdict::Verdict;
+use hearsay_history::History;
 
 /// The `mutex` model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -10,9 +10,9 @@ use super::operations::{self, ValueRole, key_by_lock, lock_operations};
 use crate::checker::context::Context;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::verdict::Verdict;
 use hearsay_history::History;
 use hearsay_history::recording::Process;
-use crate::verdict::Verdict;
 
 /// The `reentrant-mutex` model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -14,10 +14,10 @@ use super::operations::{self, LockOperations, ValueRole, acquires, find_field, m
 use crate::checker::context::Context;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::verdict::Verdict;
 use hearsay_history::History;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
-use crate::verdict::Verdict;
 
 /// The `semaphore` model.
 pub(crate) const CHECKER: Checker = Checker {

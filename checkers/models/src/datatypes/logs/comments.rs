@@ -27,6 +27,8 @@ use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::datatypes::sets::{set, set_full};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::columns::EventView;
 use hearsay_history::event::{EventType, Outcome};
@@ -34,8 +36,6 @@ use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::intern::ValueInterner;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `comments` model.
 pub(crate) const CHECKER: Checker = Checker {

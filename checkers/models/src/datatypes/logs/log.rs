@@ -44,14 +44,14 @@ use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::{EventType, Outcome};
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::Process;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{self, capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `log` model.
 pub const CHECKER: Checker = Checker {

@@ -10,12 +10,12 @@ use std::collections::BTreeMap;
 
 use super::interval_cover::chain;
 use crate::checker::per_key;
+use crate::verdict::budget::Budget;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::capitalized;
-use crate::verdict::budget::Budget;
-use crate::verdict::{Judgement, Verdict};
 
 /// A time after the end of the history.
 pub(super) const NEVER: u64 = u64::MAX;

@@ -26,15 +26,15 @@ use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary, normalized_name};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::search::model::{Call, Model, check_as_recorded};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::columns::EventView;
 use hearsay_history::event::{EventType, Outcome};
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
-use crate::search::model::{Call, Model, check_as_recorded};
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `priority-queue` model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -20,14 +20,14 @@ use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
-use hearsay_history::History;
-use hearsay_history::operation::PairedOperation;
-use hearsay_history::recording::datum::Datum;
 use crate::search::model::{Call, Model, check_as_recorded};
-use hearsay_history::util::text::{capitalized, counted};
 use crate::verdict::budget::Budget;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
+use hearsay_history::operation::PairedOperation;
+use hearsay_history::recording::datum::Datum;
+use hearsay_history::util::text::{capitalized, counted};
 
 /// The `stack` model.
 pub(crate) const CHECKER: Checker = Checker {

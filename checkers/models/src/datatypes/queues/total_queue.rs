@@ -17,13 +17,13 @@ use super::queue::{self, Batches};
 use crate::checker::context::Context;
 use crate::checker::vocabulary::Vocabulary;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `total-queue` model.
 pub(crate) const CHECKER: Checker = Checker {

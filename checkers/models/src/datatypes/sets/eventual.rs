@@ -32,6 +32,8 @@ use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
 use crate::datatypes::counters::counter;
 use crate::datatypes::counters::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
@@ -39,8 +41,6 @@ use hearsay_history::recording::datum::Datum;
 use hearsay_history::summary::OperationSummary;
 use hearsay_history::util::hash::PairMap;
 use hearsay_history::util::text::{self, capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `eventual` model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -22,14 +22,14 @@ use crate::checker::shape::{Shape, is_composite};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::summary::OperationSummary;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `set` model.
 pub const CHECKER: Checker = Checker {

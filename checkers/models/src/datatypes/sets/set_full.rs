@@ -27,15 +27,15 @@ use super::history::SetHistory;
 use super::set;
 use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::recording::datum::Datum;
 use hearsay_history::recording::format::Format;
 use hearsay_history::summary::OperationSummary;
 use hearsay_history::util::text::{capitalized, counted};
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 /// The `set-full` model.
 pub const CHECKER: Checker = Checker {

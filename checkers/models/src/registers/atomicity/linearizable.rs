@@ -36,14 +36,6 @@ use crate::checker::semantics::Semantics;
 use crate::checker::shape::{Shape, is_composite};
 use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Needs, OrderOfWrites, Properties, RefutedBy, RegisterProperties, TimeOrder};
-use hearsay_history::History;
-use hearsay_history::by_key::{KeyHistory, by_key};
-use hearsay_history::event::Function;
-use hearsay_history::ignorable::is_acknowledgement;
-use hearsay_history::operation::PairedOperation;
-use hearsay_history::recording::datum::Datum;
-use hearsay_history::registers::NotRegisters;
-use hearsay_history::registers::Registers;
 use crate::registers::fast_path;
 use crate::registers::input::not_registers;
 use crate::registers::versions::check::{check_keys_by_versions, initial_verdict};
@@ -56,6 +48,14 @@ use crate::verdict::combine::Vacuous;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
+use hearsay_history::by_key::{KeyHistory, by_key};
+use hearsay_history::event::Function;
+use hearsay_history::ignorable::is_acknowledgement;
+use hearsay_history::operation::PairedOperation;
+use hearsay_history::recording::datum::Datum;
+use hearsay_history::registers::NotRegisters;
+use hearsay_history::registers::Registers;
 
 /// The registry entry of this model. A single pass over the history can prove the model by showing
 /// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the

@@ -7,10 +7,10 @@
 
 use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, RefutedBy, RegisterProperties, TimeOrder};
-use hearsay_history::History;
 use crate::registers::input::with_registers;
 use crate::registers::intervals::{Guarantee, check_intervals};
 use crate::verdict::Verdict;
+use hearsay_history::History;
 
 /// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -13,13 +13,13 @@
 use crate::checker::context::Context;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
-use hearsay_history::History;
 use crate::registers::versions::check::check_guarantee;
 use crate::search::conditional::{self, Order};
 use crate::search::sessions;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
+use hearsay_history::History;
 
 /// The registry entry of this model. A single pass over the history can prove the model by showing
 /// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the

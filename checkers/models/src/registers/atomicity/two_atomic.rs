@@ -18,16 +18,16 @@ use hearsay_support::parallel;
 
 use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
-use hearsay_history::History;
-use hearsay_history::by_key::by_key;
-use hearsay_history::event::{Function, Outcome};
-use hearsay_history::registers::{Clock, OPEN, RegisterOp, Registers};
 use crate::registers::input::with_registers;
 use crate::search::check::{PriorCounts, check_two_atomic};
 use crate::search::shortcuts::two_atomic::{Access, TimingResult, check_last_two};
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::no_real_time;
+use hearsay_history::History;
+use hearsay_history::by_key::by_key;
+use hearsay_history::event::{Function, Outcome};
+use hearsay_history::registers::{Clock, OPEN, RegisterOp, Registers};
 
 /// The registry entry of this model.
 pub(crate) const CHECKER: Checker = Checker {

@@ -12,10 +12,10 @@
 
 use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
-use hearsay_history::History;
 use crate::registers::input::with_registers;
 use crate::registers::visibility::check::{Model, check_visibility};
 use crate::verdict::Verdict;
+use hearsay_history::History;
 
 /// The registry entry of this model. A single pass over the history can prove the model by showing
 /// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the

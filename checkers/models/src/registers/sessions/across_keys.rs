@@ -3,12 +3,12 @@
 use super::monotonic_reads;
 use crate::checker::context::Context;
 use crate::checker::semantics::Semantics;
-use hearsay_history::History;
 use crate::registers::input::with_registers;
 use crate::registers::versions::check::check_guarantee_with;
 use crate::registers::visibility::check::{Model, UNMATCHED_READS, check_visibility};
 use crate::registers::visibility::vector_clocks::SessionEdges;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
 
 /// Checks the guarantee that `edges` defines. It includes monotonic reads, whose check also covers the
 /// `null` reads that several deletes can explain.

@@ -9,9 +9,9 @@
 use crate::checker::context::Context;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder};
-use hearsay_history::History;
 use crate::registers::versions::check::check_guarantee;
 use crate::verdict::Verdict;
+use hearsay_history::History;
 
 /// The registry entry of this model. A single pass over the history can prove the model by showing
 /// that every key is linearizable. `one_pass` then selects, from the counts of that pass, the

@@ -20,13 +20,13 @@ use fixedbitset::FixedBitSet;
 use super::client_contexts::ClientContexts;
 use super::delete_choice;
 use crate::checker::semantics::Semantics;
-use hearsay_history::event::{Function, OpIndex, Operation, Outcome, ProcessId, RunHistory};
-use hearsay_history::siblings::values_read;
-use hearsay_history::util::text::counted;
 use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::event::{Function, OpIndex, Operation, Outcome, ProcessId, RunHistory};
+use hearsay_history::siblings::values_read;
+use hearsay_history::util::text::counted;
 
 /// The earlier operations that a read must reflect.
 #[derive(Clone, Copy, PartialEq, Eq)]

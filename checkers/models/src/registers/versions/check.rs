@@ -24,19 +24,19 @@ use crate::checker::context::Context;
 
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::semantics::Semantics;
-use hearsay_history::History;
-use hearsay_history::by_key::{KeyHistory, by_key};
-use hearsay_history::registers::{Clock, RegisterOp, Registers};
-use hearsay_history::time_bounds::Bound;
 use crate::registers::fast_path;
 use crate::registers::input::with_registers;
 use crate::search::check::is_linearizable;
-use hearsay_history::util::partial_order::find_cycle;
-use hearsay_history::util::text::counted;
 use crate::verdict::combine::Vacuous;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Reason, no_real_time};
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::History;
+use hearsay_history::by_key::{KeyHistory, by_key};
+use hearsay_history::registers::{Clock, RegisterOp, Registers};
+use hearsay_history::time_bounds::Bound;
+use hearsay_history::util::partial_order::find_cycle;
+use hearsay_history::util::text::counted;
 
 /// The maximum number of stale reads per key from which to search for a shortest cycle.
 const HINTS_MAX: usize = 8;

@@ -124,11 +124,11 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::search::check::is_linearizable;
+    use crate::verdict::options::CheckOptions;
     use hearsay_history::History;
     use hearsay_history::by_key::by_key;
     use hearsay_history::event::{Function, OpIndex, Operation, Outcome, ProcessId, RunHistory};
-    use crate::search::check::is_linearizable;
-    use crate::verdict::options::CheckOptions;
 
     /// Builds a history from each operation's kind and the time before and after its effect. The reads of
     /// kind 0 always return `null`, and those of kind 1 ignore deletes.

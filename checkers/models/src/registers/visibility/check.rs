@@ -28,15 +28,15 @@ use super::null_reads::{match_null_reads, refute_all_sources};
 use super::saturation::{OutOfSteps, ViewViolation, Views, check_views};
 use super::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
 use super::windows::windows;
-use hearsay_history::registers::Registers;
 use crate::registers::fast_path;
 use crate::registers::reads_from::{Graph, INITIAL, Impossible, Node, UNKNOWN};
-use hearsay_history::util::hash::{Table, hash_pair};
-use hearsay_history::util::text::counted;
 use crate::verdict::budget::time_limit_reached;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::registers::Registers;
+use hearsay_history::util::hash::{Table, hash_pair};
+use hearsay_history::util::text::counted;
 
 /// The maximum number of overwrite edges from which to search for a shortest cycle.
 const HINTS_MAX: usize = 24;
@@ -150,10 +150,15 @@ fn is_proven(graph: &Graph<'_>, model: Model) -> bool {
 /// The evidence counts of a check.
 #[derive(Clone, Copy, Debug)]
 pub struct Counts {
+    /// The number of keys.
     pub keys: u64,
+    /// The number of sessions.
     pub sessions: u64,
+    /// The number of successful reads, and of changes that may have taken effect.
     pub operations: u64,
+    /// The number of successful reads.
     pub reads: u64,
+    /// The number of `null` reads whose source is unknown.
     pub unknown_reads: u64,
     /// The number of reads that could have been stale.
     pub evidence: u64,

@@ -5,9 +5,9 @@
 //! orders two writes, because a read returned one while the other was visible to it.
 
 use super::cycles::{Edge, EdgeGraph, EdgeKind, Overwrite};
+use crate::registers::reads_from::{Graph, Impossible};
 use hearsay_history::event::{Function, OpIndex};
 use hearsay_history::registers::RegisterOp;
-use crate::registers::reads_from::{Graph, Impossible};
 
 /// The sentences that explain a violation, and the operations that they mention.
 #[derive(Debug, Default)]

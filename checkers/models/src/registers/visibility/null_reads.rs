@@ -9,9 +9,9 @@
 use std::cmp::Reverse;
 
 use super::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
-use hearsay_history::event::Function;
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN, begun_after, begun_later};
 use crate::verdict::budget::Budget;
+use hearsay_history::event::Function;
 
 /// The number of times that the matches may extend the visible versions. Each round computes all clocks.
 const ROUNDS_MAX: usize = 4;

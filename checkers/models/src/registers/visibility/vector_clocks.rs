@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 
 use hearsay_support::raise_each;
 
-use hearsay_history::event::Outcome;
 use crate::registers::reads_from::{Graph, INITIAL, NONE, UNKNOWN};
+use hearsay_history::event::Outcome;
 
 /// The session edges that make versions visible, in addition to reads-from edges.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,9 +5,9 @@
 //! time. A *window* consists of consecutive operations and the writes that they read. It has a subset
 //! of the edges of the history, so each of its violations is a violation of the history.
 
+use crate::registers::reads_from::{Graph, UNKNOWN};
 use hearsay_history::event::Function;
 use hearsay_history::registers::Registers;
-use crate::registers::reads_from::{Graph, UNKNOWN};
 
 /// The minimum number of operations by which one window follows another. Each window is twice as long.
 const STRIDE_MIN: usize = 4_096;

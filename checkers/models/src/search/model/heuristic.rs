@@ -13,8 +13,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use super::Call;
-use hearsay_history::recording::datum::Datum;
 use crate::search::frontier::{Called, SequentialModel, Turn};
+use hearsay_history::recording::datum::Datum;
 use hearsay_history::util::partial_order::{Member, NEVER_ENTERS, some_order};
 
 /// The index of the call that inserted a value, and of the call that removed it, if any.

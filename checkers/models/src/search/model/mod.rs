@@ -52,17 +52,17 @@ use super::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialMode
 use super::objects::{Cited, Object};
 use crate::checker::case::Case;
 use crate::checker::{clock_error, per_key};
+use crate::verdict::Verdict;
+use crate::verdict::budget::Budget;
+use crate::verdict::options::CheckOptions;
+use crate::verdict::reason::{Inconclusive, Reason, no_real_time};
+use crate::verdict::witness::Orders;
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::Process;
 use hearsay_history::recording::datum::{Datum, Text};
 use hearsay_history::recording::pairing::RecordedOperation;
-use crate::verdict::Verdict;
-use crate::verdict::budget::Budget;
-use crate::verdict::options::CheckOptions;
-use crate::verdict::reason::{Inconclusive, Reason, no_real_time};
-use crate::verdict::witness::Orders;
 
 pub use nondeterministic::{AnyOf, NondeterministicModel};
 

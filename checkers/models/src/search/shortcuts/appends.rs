@@ -20,8 +20,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::known_order::{Decided, Placed, contradiction};
 use crate::search::frontier::Called;
 use crate::search::specs::append::AppendCall;
-use hearsay_history::util::text;
 use crate::verdict::budget::Budget;
+use hearsay_history::util::text;
 
 /// The units of work between deadline checks.
 const WORK_PER_BUDGET_CHECK: u64 = 1 << 14;

@@ -2,8 +2,8 @@
 //! put-if-absent, updates and deletes that need a row, writes that expect a version, and the
 //! refusals of all of them.
 
-use hearsay_history::recording::conditions::Condition;
 use crate::search::frontier::{Effect, SequentialModel};
+use hearsay_history::recording::conditions::Condition;
 
 /// The number of the value nil.
 pub(crate) const NIL: u32 = 0;

@@ -17,10 +17,10 @@
 
 use super::chains::{COLUMNS, Layout, pass_on};
 use super::observations::{ExternalRead, INITIAL, Observed};
-use hearsay_history::event::Outcome;
-use hearsay_history::transactions::TransactionHistory;
 use crate::transactions::budget::StepBudget;
 use crate::transactions::graph::Graph;
+use hearsay_history::event::Outcome;
+use hearsay_history::transactions::TransactionHistory;
 
 /// A forced order between two writers of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

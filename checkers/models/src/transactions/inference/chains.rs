@@ -2,9 +2,9 @@
 //! entry for each chain.
 
 use super::observations::Observed;
+use crate::transactions::graph::Graph;
 use hearsay_history::event::Outcome;
 use hearsay_history::transactions::TransactionHistory;
-use crate::transactions::graph::Graph;
 
 /// The number of vector clock entries that one pass computes. More chains take several passes,
 /// which bounds the memory.

@@ -19,10 +19,10 @@
 use super::findings::{Findings, key_text, transaction_name};
 use super::lists::Lists;
 use super::observations::{INITIAL, Observed};
-use hearsay_history::event::Outcome;
-use hearsay_history::transactions::{Key, TransactionHistory, TransactionId};
 use crate::transactions::graph::{Edge, RW, WW};
 use crate::verdict::anomaly::{Anomaly, Scope};
+use hearsay_history::event::Outcome;
+use hearsay_history::transactions::{Key, TransactionHistory, TransactionId};
 
 /// A commit number and its transaction.
 type Commit = (u64, u32);

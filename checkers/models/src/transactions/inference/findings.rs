@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use crate::transactions::finding::Finding;
+use crate::verdict::anomaly::Anomaly;
 use hearsay_history::event::Outcome;
 use hearsay_history::transactions::notation::operation_text;
 use hearsay_history::transactions::{Key, TransactionHistory, TransactionId};
-use crate::transactions::finding::Finding;
 use hearsay_history::util::text::capitalized;
-use crate::verdict::anomaly::Anomaly;
 
 /// The anomalies other than cycles, with the first occurrence and the count of each kind.
 #[derive(Debug, Default)]

@@ -15,11 +15,11 @@ use std::collections::BTreeSet;
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::observations::{ListRead, Observed, Writer, source, value_of};
+use crate::transactions::graph::{Edge, RW, WR, WW};
+use crate::verdict::anomaly::Anomaly;
 use hearsay_history::event::Outcome;
 use hearsay_history::transactions::notation::list_text;
 use hearsay_history::transactions::{Key, List, TransactionHistory, TransactionId};
-use crate::transactions::graph::{Edge, RW, WR, WW};
-use crate::verdict::anomaly::Anomaly;
 
 /// The maximum number of unobserved writers per key that get dependency edges.
 const UNSEEN_MAX: usize = 32;

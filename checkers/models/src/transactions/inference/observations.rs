@@ -17,11 +17,11 @@ use std::collections::BTreeSet;
 
 use super::findings::{Findings, key_text, transaction_name};
 use super::write_index::{ValueRanges, WriteIndex};
+use crate::verdict::allowed_anomalies::Allowed;
+use crate::verdict::anomaly::Anomaly;
 use hearsay_history::event::Outcome;
 use hearsay_history::transactions::notation::list_text;
 use hearsay_history::transactions::{Key, List, MicroOp, TransactionHistory, TransactionId, Value};
-use crate::verdict::allowed_anomalies::Allowed;
-use crate::verdict::anomaly::Anomaly;
 
 /// The writer ID of the initial state.
 pub(crate) const INITIAL: u32 = u32::MAX;

@@ -22,12 +22,12 @@
 use super::axioms::{self, Extent, Inferred};
 use super::findings::{Findings, key_text, transaction_name};
 use super::observations::{INITIAL, Observed};
-use hearsay_history::event::Outcome;
-use hearsay_history::transactions::{Key, TransactionHistory, TransactionId};
 use crate::transactions::budget::StepBudget;
 use crate::transactions::graph::{Edge, Graph, INFERRED, RW, WR, WW};
 use crate::verdict::anomaly::{Anomaly, Scope};
 use crate::verdict::budget::Budget;
+use hearsay_history::event::Outcome;
+use hearsay_history::transactions::{Key, TransactionHistory, TransactionId};
 
 /// The maximum number of version orders and of edges to derive. The search handles the rest.
 const DERIVED_MAX: usize = 4_000_000;

@@ -29,8 +29,6 @@ use super::explanation::Reasons;
 use super::schedule::schedule;
 use super::search::{self, Search};
 use super::shortest_cycle::{self, Proof};
-use hearsay_history::event::Outcome;
-use hearsay_history::transactions::{TransactionHistory, TransactionId};
 use crate::transactions::budget::{StepBudget, out_of_budget};
 use crate::transactions::finding::{Finding, FindingEdge, LevelVerdict};
 use crate::transactions::graph::cycles::{self, OneRw, Step, class_mask, scope_mask};
@@ -42,11 +40,13 @@ use crate::transactions::inference::lists::{self, Lists};
 use crate::transactions::inference::observations::{self, INITIAL, Observed};
 use crate::transactions::inference::registers::{self, Derived};
 use crate::transactions::level::{Cycles, Level};
-use hearsay_history::util::text::counted;
 use crate::verdict::anomaly::{Anomaly, Scope};
 use crate::verdict::options::{CheckOptions, TransactionOptions};
 use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, budget};
+use hearsay_history::event::Outcome;
+use hearsay_history::transactions::{TransactionHistory, TransactionId};
+use hearsay_history::util::text::counted;
 
 /// The facts inferred from a history, which the checks of all levels share.
 pub(crate) struct LevelChecker<'a> {

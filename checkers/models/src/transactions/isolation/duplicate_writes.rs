@@ -12,19 +12,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hearsay_history::event::Outcome;
-use hearsay_history::transactions::notation::operation_text;
-use hearsay_history::transactions::{MicroOp, Transaction, TransactionHistory, TransactionId, Value};
 use crate::transactions::budget::{StepBudget, out_of_budget};
 use crate::transactions::finding::{Finding, LevelVerdict};
 use crate::transactions::inference::findings::{key_text, transaction_name};
 use crate::transactions::level::{Cycles, Level};
-use hearsay_history::util::text::{capitalized, counted};
 use crate::verdict::Judgement;
 use crate::verdict::anomaly::{Anomaly, Scope};
 use crate::verdict::budget::Budget;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
+use hearsay_history::event::Outcome;
+use hearsay_history::transactions::notation::operation_text;
+use hearsay_history::transactions::{MicroOp, Transaction, TransactionHistory, TransactionId, Value};
+use hearsay_history::util::text::{capitalized, counted};
 
 /// The steps that each transaction adds to the budget, so that a long history without much
 /// backtracking is decided.

@@ -13,8 +13,6 @@
 use std::collections::BTreeMap;
 
 use super::check::LevelChecker;
-use hearsay_history::event::Outcome;
-use hearsay_history::transactions::TransactionId;
 use crate::transactions::finding::LevelVerdict;
 use crate::transactions::inference::observations::INITIAL;
 use crate::transactions::inference::{commit_order, lists};
@@ -23,6 +21,8 @@ use crate::verdict::Judgement;
 use crate::verdict::anomaly::{Anomaly, Scope};
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
+use hearsay_history::event::Outcome;
+use hearsay_history::transactions::TransactionId;
 
 /// The maximum number of rounds of exempting reads and checking again.
 const ROUNDS_MAX: usize = 1_000;

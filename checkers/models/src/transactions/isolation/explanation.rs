@@ -11,14 +11,14 @@
 
 use std::collections::BTreeMap;
 
-use hearsay_history::transactions::notation::list_text;
-use hearsay_history::transactions::{Key, MicroOp, TransactionHistory, TransactionId, Value};
 use crate::transactions::finding::edge_sentence;
 use crate::transactions::graph::cycles::Step;
 use crate::transactions::graph::{INFERRED, RW, SESSION, TIME, WR, WW};
 use crate::transactions::inference::axioms::Inferred;
 use crate::transactions::inference::findings::{key_text, transaction_name, transaction_text};
 use crate::transactions::inference::lists::Lists;
+use hearsay_history::transactions::notation::list_text;
+use hearsay_history::transactions::{Key, MicroOp, TransactionHistory, TransactionId, Value};
 use hearsay_history::util::text::capitalized;
 
 /// The data that is needed to explain edges.

@@ -10,9 +10,9 @@
 //! A transaction *participates* if it committed, or if it is indeterminate and one of its writes
 //! was read. Only participating transactions are sorted.
 
-use hearsay_history::transactions::TransactionHistory;
 use crate::transactions::graph::Edge;
 use crate::transactions::inference::observations::{INITIAL, Observed};
+use hearsay_history::transactions::TransactionHistory;
 
 /// Marks the absence of a transaction or session.
 const NONE: u32 = u32::MAX;
@@ -129,12 +129,12 @@ impl Predecessors {
 #[cfg(test)]
 mod tests {
     use super::schedule;
-    use hearsay_history::event::{OpIndex, Outcome, ProcessId};
-    use hearsay_history::transactions::{MicroOp, TransactionHistory, TransactionHistoryBuilder};
     use crate::transactions::graph::{Edge, WW};
     use crate::transactions::inference::findings::Findings;
     use crate::transactions::inference::observations::{observe, resolve_participants};
     use crate::verdict::allowed_anomalies::Allowed;
+    use hearsay_history::event::{OpIndex, Outcome, ProcessId};
+    use hearsay_history::transactions::{MicroOp, TransactionHistory, TransactionHistoryBuilder};
 
     const COUNT: u64 = 60;
 

@@ -21,11 +21,11 @@
 use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Unbounded};
 
-use hearsay_history::transactions::TransactionHistory;
 use crate::transactions::graph::{Graph, PASS, RW, TIME, WR, WW};
 use crate::transactions::inference::observations::{INITIAL, Observed};
 use crate::transactions::level::Cycles;
 use crate::verdict::options::CheckOptions;
+use hearsay_history::transactions::TransactionHistory;
 
 /// The result of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]

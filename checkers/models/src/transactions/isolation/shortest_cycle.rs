@@ -18,8 +18,6 @@
 //! cycles, a weaker scope is preferred. If the budget runs out, the result may be a longer cycle or
 //! none.
 
-use hearsay_history::event::Outcome;
-use hearsay_history::transactions::TransactionHistory;
 use crate::transactions::budget::StepBudget;
 use crate::transactions::graph::cycles::{Step, classify, is_in_class, scope_mask, simple_cycle};
 use crate::transactions::graph::{Edge, Graph, INFERRED, PASS, RW, Rule, SESSION, TIME, WR, WW};
@@ -28,6 +26,8 @@ use crate::transactions::inference::lists::{self, Lists};
 use crate::transactions::inference::observations::Observed;
 use crate::transactions::level::Cycles;
 use crate::verdict::anomaly::Scope;
+use hearsay_history::event::Outcome;
+use hearsay_history::transactions::TransactionHistory;
 
 /// The base limit on the number of edges that the search for a short cycle visits.
 pub(crate) const STEPS_MAX: u64 = 40_000_000;

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use super::is_watch;
 use crate::checker::context::Context;
 use crate::checker::per_key::{has_nothing_to_judge, operation_label};
+use crate::verdict::reason::Reason;
+use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::util::text::capitalized;
-use crate::verdict::reason::Reason;
-use crate::verdict::{Judgement, Verdict};
 
 const MILLISECOND: u64 = 1_000_000;
 /// The number of stalled watches that prevents a pass.

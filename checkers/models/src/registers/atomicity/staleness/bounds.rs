@@ -6,15 +6,15 @@
 use super::delta;
 use super::measurement::Measurement;
 use crate::checker::context::Context;
-use hearsay_history::History;
-use hearsay_history::registers::RegisterOp;
 use crate::registers::atomicity::linearizable;
 use crate::registers::reads_from::Graph;
+use hearsay_history::History;
+use hearsay_history::registers::RegisterOp;
 
-use hearsay_history::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::util::text::counted;
 
 /// The number of reads that a run needs to pass any bound.
 const READS_MIN: u64 = 100;

@@ -10,13 +10,13 @@ use super::order::Key;
 use crate::checker::case::Case;
 use crate::checker::context::Context;
 use crate::checker::per_key::has_nothing_to_judge;
-use hearsay_history::event::{Function, ProcessId};
-use hearsay_history::registers::{OPEN, RegisterOp, Registers};
 use crate::registers::atomicity::linearizable;
 use crate::registers::reads_from::{Graph, INITIAL, UNKNOWN};
 use crate::registers::zones::zones_by_key;
 use crate::verdict::Judgement;
 use crate::verdict::options::CheckOptions;
+use hearsay_history::event::{Function, ProcessId};
+use hearsay_history::registers::{OPEN, RegisterOp, Registers};
 
 /// Returns a lower bound on Delta, and the key that needs it. The bound is exact without deletes.
 pub(super) fn lower_bound<'h>(measured: &Measurement<'h>, graph: &Graph<'_>) -> (u64, &'h str) {

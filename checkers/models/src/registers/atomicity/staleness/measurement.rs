@@ -5,11 +5,11 @@ use super::figures::{ReadCounts, Staleness};
 use super::order::{Key, Span};
 use super::reads::{Reads, Sample, Siblings, classify};
 use crate::checker::case::Case;
-use hearsay_history::registers::Registers;
-use hearsay_history::util::text::counted;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
+use hearsay_history::registers::Registers;
+use hearsay_history::util::text::counted;
 
 /// The classified reads of a case.
 pub(super) struct Measurement<'h> {

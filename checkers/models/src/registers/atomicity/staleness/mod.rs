@@ -22,9 +22,9 @@ use self::measurement::Measurement;
 use crate::checker::case::Case;
 use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, RegisterProperties, TimeOrder, Timing};
-use hearsay_history::History;
 use crate::verdict::Verdict;
 use crate::verdict::options::CheckOptions;
+use hearsay_history::History;
 
 /// The name of the model that measures and bounds staleness.
 pub const STALENESS: &str = "staleness";

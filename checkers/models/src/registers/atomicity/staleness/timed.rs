@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use super::CHECKER;
 use super::order::Span;
 use crate::checker::per_key::all_operations;
+use crate::verdict::reason::{Inconclusive, Reason};
 use hearsay_history::History;
 use hearsay_history::event::{EventType, Function, Outcome};
 use hearsay_history::operation::PairedOperation;
@@ -16,7 +17,6 @@ use hearsay_history::recording::datum::Datum;
 use hearsay_history::registers::{Clock, OPEN, RegisterOp, Registers, Sessions};
 use hearsay_history::time_bounds::Bound;
 use hearsay_history::to_registers::access;
-use crate::verdict::reason::{Inconclusive, Reason};
 
 /// The nanoseconds by which timestamps may contradict the order of the records. A client reads the
 /// clock shortly before it appends its record.
