@@ -102,6 +102,7 @@ pub use hearsay_models::search::model;
 pub use hearsay_models::selection::aliases::model_aliases;
 pub use hearsay_models::selection::applicable::{applicable, closest_model, models_for, models_of};
 pub use hearsay_models::selection::check::judge;
+pub use hearsay_models::selection::defaults::{CheckError, Doubt, Findings};
 pub use hearsay_models::selection::lattice::{Lattice, Standing, implies, strongest, strongest_by};
 pub use hearsay_models::selection::linearization;
 pub use hearsay_models::selection::linearization::linearizations;

@@ -21,6 +21,9 @@ pub(crate) const NONE: u32 = u32::MAX;
 /// The bit that marks the number of a value in [`Columns::borrowed`].
 const BORROWED: u32 = 1 << 31;
 
+/// The number of names that are recognized by their addresses.
+const SHARED_NAMES_MAX: usize = 8;
+
 /// The fields that most events lack.
 #[derive(Clone, Debug)]
 struct Remarks {
@@ -43,6 +46,17 @@ impl NameTable {
         if number as usize == self.names.len() {
             self.names.push(name.into());
         }
+        number
+    }
+
+    /// Like [`NameTable::number`], but faster if the records of a file share the texts of their few names.
+    #[inline]
+    fn number_of_shared(&mut self, name: &Text) -> u32 {
+        if let Some(number) = self.names.iter().take(SHARED_NAMES_MAX).position(|known| Text::ptr_eq(known, name)) {
+            return number as u32;
+        }
+        let number = self.number(name);
+        self.names[number as usize] = name.clone();
         number
     }
 }
@@ -81,6 +95,10 @@ impl<'r> Columns<'r> {
 
     pub(super) fn has_versions(&self) -> bool {
         self.remarks.iter().any(|remarks| remarks.version.is_some())
+    }
+
+    pub(super) fn distinct_values(&self) -> impl Iterator<Item = &Datum> {
+        self.data.values().iter().chain(self.borrowed.iter().copied())
     }
 
     pub(super) fn has_remarks(&self) -> bool {
@@ -258,7 +276,7 @@ pub(crate) struct NewEvent<'e> {
     pub(crate) line: u32,
     pub(crate) kind: EventType,
     pub(crate) process: &'e Process,
-    pub(crate) f: &'e str,
+    pub(crate) f: &'e Text,
     pub(crate) key: Option<&'e Datum>,
     pub(crate) node: Option<&'e str>,
 }
@@ -306,7 +324,7 @@ impl<'r> ColumnsBuilder<'r> {
 
         let columns = &mut self.columns;
         columns.kinds.push(event.kind);
-        columns.functions.push(columns.function_names.number(event.f));
+        columns.functions.push(columns.function_names.number_of_shared(event.f));
         columns.keys.push(event.key.map_or(NONE, |key| columns.data.number(key)));
         let value = columns.store(value);
         columns.values.push(value);

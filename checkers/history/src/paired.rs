@@ -155,6 +155,12 @@ impl<'r> History<'r> {
         self.columns.has_versions()
     }
 
+    /// Whether some key or value satisfies a predicate, which sees a repeated one only once. The values of removed
+    /// operations count too.
+    pub fn has_value(&self, predicate: impl FnMut(&Datum) -> bool) -> bool {
+        self.columns.distinct_values().any(predicate)
+    }
+
     /// Whether some event has an error, a version or details.
     pub fn has_remarks(&self) -> bool {
         self.columns.has_remarks()

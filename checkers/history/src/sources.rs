@@ -80,7 +80,7 @@ impl<'r> History<'r> {
                 line: 0,
                 kind,
                 process: &Process::Client(operation.process.0),
-                f: operation.f.as_str(),
+                f: &names.get(operation.f.as_str()),
                 key: Some(&Datum::Symbol(names.get(&operation.key))),
                 node: operation.node.as_deref(),
             };

@@ -360,17 +360,11 @@ impl Rows {
     /// Overwrites `record` with the next event of a file if that is a standard event, and returns whether it has its own
     /// index. Any other input is left to [`Rows::next`].
     #[inline]
-    pub(crate) fn next_standard(
-        &mut self,
-        file: &mut RowFile<'_>,
-        record: &mut Record,
-    ) -> Result<Option<bool>, ImportError> {
-        let (Some(standard), []) = (&file.standard, &file.sampled[..]) else { return Ok(None) };
+    pub(crate) fn next_standard(&mut self, file: &mut RowFile<'_>, record: &mut Record) -> Option<bool> {
+        let (Some(standard), []) = (&file.standard, &file.sampled[..]) else { return None };
         let has_index = standard.next(&mut file.source, &mut self.fields, record)?;
-        if has_index.is_some() {
-            self.decoder.audit.add_record(record);
-        }
-        Ok(has_index)
+        self.decoder.audit.add_record(record);
+        Some(has_index)
     }
 
     /// Decodes the next row of a file.

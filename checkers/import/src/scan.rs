@@ -184,7 +184,7 @@ impl Scan {
     ) -> Result<(), ImportError> {
         let mut event = Record::new(EventType::Invoke, Process::Unnamed, "", Datum::Nil);
         while !self.is_stopped {
-            if let Some(has_index) = rows.next_standard(file, &mut event)? {
+            if let Some(has_index) = rows.next_standard(file, &mut event) {
                 self.add(&mut event, has_index, sink)?;
                 continue;
             }

@@ -201,6 +201,14 @@ impl<'r> Source<'r> {
         ImportError::Malformed { line, column: column + 1, problem }
     }
 
+    /// Consumes bytes that contain no line end.
+    #[inline]
+    pub(crate) fn consume_within_line(&mut self, bytes: usize) {
+        self.column += bytes;
+        self.start += bytes;
+    }
+
+    #[inline]
     pub(crate) fn consume(&mut self, bytes: usize) {
         advance(&self.buffer[self.start..][..bytes], &mut self.line, &mut self.column);
         self.start += bytes;

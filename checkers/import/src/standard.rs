@@ -4,18 +4,16 @@
 //! would return for its row, but it takes a fraction of the time. This module declines every other input without
 //! consuming it, so all errors come from the general reader.
 
-use super::error::ImportError;
 use super::fields::functions;
 use super::fields::roles::Role;
 use super::fields::row::Fields;
 use super::schema::decode::Decoder;
 use super::schema::mapping::{Style, Use};
-use super::source::{Next, Parsed, Source, Stop};
+use super::source::Source;
 use super::syntax::edn::Cursor;
 use super::syntax::json;
 use hearsay_history::event::EventType;
 use hearsay_history::recording::datum::{Datum, Text};
-use hearsay_history::recording::names::Names;
 use hearsay_history::recording::{Process, Record};
 
 const FIELDS: [(&str, Role); 8] = [
@@ -64,7 +62,8 @@ fn choose<'c, T>(choices: &'c [(Literal, T)], cursor: &mut Cursor<'_>) -> Option
 pub(crate) struct StandardEvents {
     is_json: bool,
     /// The fields that the decoder has used in their standard roles.
-    fields: Vec<(Literal, Role)>,
+    /// They are in the order of their first appearance, each with its number.
+    fields: Vec<(Literal, (Role, usize))>,
     event_types: Vec<(Literal, EventType)>,
     /// The functions whose names the decoder keeps, longest first.
     functions: Vec<(Literal, Text)>,
@@ -85,7 +84,7 @@ impl StandardEvents {
     /// Accepts the fields and the function of a record that the decoder has returned.
     pub(crate) fn learn(&mut self, record: &Record, decoder: &Decoder, fields: &Fields) {
         for (name, role) in FIELDS {
-            if self.fields.iter().any(|(_, known)| *known == role) {
+            if self.fields.iter().any(|(_, (known, _))| *known == role) {
                 continue;
             }
             let Some(field) = fields.all.iter().position(|field| *field.name == *name) else { continue };
@@ -97,7 +96,8 @@ impl StandardEvents {
             };
             if is_standard && binding.role == role && decoder.used[field] {
                 let text = if self.is_json { format!("\"{name}\":") } else { format!(":{name} ") };
-                self.fields.extend(Literal::new(&text).map(|literal| (literal, role)));
+                self.fields.extend(Literal::new(&text).map(|literal| (literal, (role, field))));
+                self.fields.sort_by_key(|(_, (_, field))| *field);
             }
         }
 
@@ -112,38 +112,36 @@ impl StandardEvents {
 
     /// Reads the next event into `record` if it is standard and starts a line, and returns whether it has its own index.
     #[inline]
-    pub(crate) fn next(
-        &self,
-        source: &mut Source<'_>,
-        fields: &mut Fields,
-        record: &mut Record,
-    ) -> Result<Option<bool>, ImportError> {
+    pub(crate) fn next(&self, source: &mut Source<'_>, fields: &mut Fields, record: &mut Record) -> Option<bool> {
         let gap = match source.window() {
             [b'\n', b'{', ..] => 1,
             [b'\r' | b',', b'\n', b'{', ..] | [b'\n', b' ', b'{', ..] => 2,
-            _ => return Ok(None),
+            _ => return None,
         };
         source.consume(gap);
 
         record.line = u32::try_from(source.line()).unwrap_or(u32::MAX);
-        let next = source.next(|window, _| {
-            let mut cursor = Cursor::new(window, false);
-            cursor.open_items = std::mem::take(&mut fields.spare_items);
-            match self.event(&mut cursor, &mut fields.names, record) {
-                Ok(Some(has_index)) => {
-                    fields.spare_items = cursor.open_items;
-                    Ok((cursor.at, Some(has_index)))
-                }
-                Err(Stop::More) => Err(Stop::More),
-                Ok(None) | Err(Stop::Invalid { .. }) => Ok((0, None)),
-            }
-        })?;
-        Ok(if let Next::Form(has_index) = next { has_index } else { None })
+        let mut cursor = Cursor::new(source.window(), false);
+        let mut may_span_lines = false;
+        let has_index = self.event(&mut cursor, fields, record, &mut may_span_lines)?;
+        let length = cursor.at;
+        if may_span_lines {
+            source.consume(length);
+        } else {
+            source.consume_within_line(length);
+        }
+        Some(has_index)
     }
 
     /// Parses the event whose opening brace is at the cursor.
     #[inline]
-    fn event(&self, cursor: &mut Cursor<'_>, names: &mut Names, record: &mut Record) -> Parsed<Option<bool>> {
+    fn event(
+        &self,
+        cursor: &mut Cursor<'_>,
+        fields: &mut Fields,
+        record: &mut Record,
+        may_span_lines: &mut bool,
+    ) -> Option<bool> {
         let mut index = None;
         let mut time = None;
         let mut kind = None;
@@ -155,9 +153,16 @@ impl StandardEvents {
         record.node = None;
 
         cursor.at += 1;
-        loop {
-            let Some(&role) = choose(&self.fields, cursor) else { return Ok(None) };
-            cursor.at += usize::from(cursor.peek()? == b' ');
+        for place in 0.. {
+            let usual = self.fields.get(place..=place).unwrap_or_default();
+            let &(role, _) = choose(usual, cursor).or_else(|| choose(&self.fields, cursor))?;
+            cursor.at += usize::from(cursor.peek().ok()? == b' ');
+            let mut value = |cursor: &mut Cursor<'_>| {
+                self.small_value(cursor).or_else(|| {
+                    *may_span_lines = true;
+                    self.any_value(cursor, fields, role != Role::Value)
+                })
+            };
             let is_read = match role {
                 _ if seen & (1 << role as u32) != 0 => false,
                 Role::Index => store(&mut index, cursor.short_integer()),
@@ -165,32 +170,29 @@ impl StandardEvents {
                 Role::Process => store(&mut process, cursor.short_integer()),
                 Role::Outcome => store(&mut kind, choose(&self.event_types, cursor)),
                 Role::Function => store(&mut f, choose(&self.functions, cursor)),
-                Role::Key => store(&mut record.key, Some(self.repeated(cursor, names)?)),
-                Role::Node => match self.repeated(cursor, names)? {
+                Role::Key => store(&mut record.key, value(cursor)),
+                Role::Node => match value(cursor)? {
                     Datum::Keyword(name) | Datum::Str(name) => store(&mut record.node, Some(name)),
                     _ => false,
                 },
                 _ => {
-                    record.value = self.datum(cursor, names)?;
+                    record.value = value(cursor)?;
                     true
                 }
             };
             if !is_read {
-                return Ok(None);
+                return None;
             }
             seen |= 1 << role as u32;
 
-            cursor.at += match cursor.bytes[cursor.at..] {
-                [b',', b' ', ..] => 2,
-                [b',', ..] => 1,
-                [b' ', ..] if !self.is_json => 1,
-                [b'}', ..] => break,
-                _ => return Ok(None),
-            };
+            if cursor.peek().ok()? == b'}' {
+                break;
+            }
+            cursor.at += self.separator(cursor)?;
         }
         cursor.at += 1;
 
-        let (Some(&kind), Some(process), Some(f)) = (kind, process, f) else { return Ok(None) };
+        let (Some(&kind), Some(process), Some(f)) = (kind, process, f) else { return None };
         record.index = index.unwrap_or_default().cast_unsigned();
         record.time = time.map(i64::cast_unsigned);
         record.kind = kind;
@@ -198,28 +200,79 @@ impl StandardEvents {
         if !Text::ptr_eq(&record.f, f) {
             record.f = f.clone();
         }
-        Ok(Some(index.is_some()))
+        Some(index.is_some())
     }
 
-    /// Parses a key or a node, whose text is shared with other records.
-    #[inline]
-    fn repeated(&self, cursor: &mut Cursor<'_>, names: &mut Names) -> Parsed<Datum> {
-        if self.is_json && cursor.peek()? == b'"' {
-            return json::shared_string(cursor, names);
+    /// Parses an integer, nil, or a pair of these whose second item may be another such pair. These are the values of
+    /// registers, with or without a key. Any other input is not consumed.
+    #[inline(always)]
+    fn small_value(&self, cursor: &mut Cursor<'_>) -> Option<Datum> {
+        let start = cursor.at;
+        let value = self.scalar_or_pair(cursor, |cursor| self.scalar_or_pair(cursor, |cursor| self.scalar(cursor)));
+        if value.is_none() {
+            cursor.at = start;
         }
-        self.datum(cursor, names)
+        value
     }
 
-    #[inline]
-    fn datum(&self, cursor: &mut Cursor<'_>, names: &mut Names) -> Parsed<Datum> {
-        if let Some(number) = cursor.short_integer() {
-            return Ok(Datum::Int(number));
+    #[inline(always)]
+    fn scalar(&self, cursor: &mut Cursor<'_>) -> Option<Datum> {
+        let length = match cursor.bytes.get(cursor.at..)? {
+            [b'n', b'i', b'l', b']' | b'}' | b',' | b' ', ..] if !self.is_json => 3,
+            [b'n', b'u', b'l', b'l', b']' | b'}' | b',', ..] if self.is_json => 4,
+            _ => return cursor.short_integer().map(Datum::Int),
+        };
+        cursor.at += length;
+        Some(Datum::Nil)
+    }
+
+    #[inline(always)]
+    fn scalar_or_pair(
+        &self,
+        cursor: &mut Cursor<'_>,
+        second: impl Fn(&mut Cursor<'_>) -> Option<Datum>,
+    ) -> Option<Datum> {
+        if cursor.peek().ok()? != b'[' {
+            return self.scalar(cursor);
         }
-        let mut datum = if self.is_json { json::datum(cursor, names, 1)? } else { cursor.datum(names, 1)? };
+        cursor.at += 1;
+        let first = self.scalar(cursor)?;
+        cursor.at += self.separator(cursor)?;
+        let second = second(cursor)?;
+        if cursor.peek().ok()? != b']' {
+            return None;
+        }
+        cursor.at += 1;
+        Some(Datum::List(vec![first, second]))
+    }
+
+    /// Returns the length of the separator at the cursor.
+    #[inline(always)]
+    fn separator(&self, cursor: &Cursor<'_>) -> Option<usize> {
+        match cursor.bytes[cursor.at..] {
+            [b',', b' ', ..] => Some(2),
+            [b',', ..] => Some(1),
+            [b' ', ..] if !self.is_json => Some(1),
+            _ => None,
+        }
+    }
+
+    /// Parses any value. The text of a key or a node `is_repeated`, so records share it.
+    #[inline(never)]
+    fn any_value(&self, cursor: &mut Cursor<'_>, fields: &mut Fields, is_repeated: bool) -> Option<Datum> {
+        let names = &mut fields.names;
+        cursor.open_items = std::mem::take(&mut fields.spare_items);
+        let parsed = match (self.is_json, cursor.peek().ok()?) {
+            (true, b'"') if is_repeated => json::shared_string(cursor, names),
+            (true, _) => json::datum(cursor, names, 1),
+            (false, _) => cursor.datum(names, 1),
+        };
+        let mut datum = parsed.ok()?;
+        fields.spare_items = std::mem::take(&mut cursor.open_items);
         if let Some([Datum::List(_), ..]) = datum.as_list() {
             functions::respell_micro_operations(&mut datum, names);
         }
-        Ok(datum)
+        Some(datum)
     }
 }
 

@@ -7,11 +7,12 @@
 //! | Judgment is a pure function from the plan and the record to the [`report`] | `judgment` | `judge` |
 //!
 //! Execution and judgment do not import each other. `schedule` derives from a plan the data that both need, and
-//! [`store`] reads and writes the files of a run.
+//! [`store`] reads and writes the files of a run. [`recheck`] judges stored data again.
 
 mod execution;
 pub mod exit;
 mod judgment;
+pub mod recheck;
 mod record;
 pub mod report;
 mod schedule;

@@ -30,7 +30,7 @@ pub struct Question {
 pub struct Scope {
     /// Whether the reading is only a suspicion, which can withhold a pass but cannot excuse a violation.
     pub only_passes: bool,
-    /// Whether the answer matters only to the session models.
+    /// Whether the reading affects only the session models.
     pub only_session_models: bool,
 }
 

@@ -61,6 +61,7 @@ impl Datum {
     }
 
     /// Returns the value if it is a 64-bit integer.
+    #[inline]
     pub fn as_int(&self) -> Option<i64> {
         match self {
             Datum::Int(number) => Some(*number),

@@ -92,6 +92,7 @@ impl ValueInterner {
     }
 
     /// Returns the value with the given number.
+    #[inline]
     pub fn datum(&self, number: u32) -> &Datum {
         &self.data[number as usize]
     }
@@ -112,6 +113,7 @@ impl ValueInterner {
     }
 
     /// Returns the array slot of a value, or `None` if the value belongs in the hash table.
+    #[inline]
     fn slot(&self, datum: &Datum) -> Option<usize> {
         usize::try_from(datum.as_int()?).ok().filter(|slot| *slot < self.slots_max)
     }

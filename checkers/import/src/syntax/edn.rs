@@ -21,6 +21,25 @@ pub(crate) fn too_deep<T>(at: usize) -> Parsed<T> {
 /// Any number with at most this many digits fits in 64 bits.
 const SHORT_DIGITS_MAX: usize = 18;
 
+/// The number of digits that [`leading_digits`] converts at once.
+const WORD_DIGITS: usize = 8;
+const POWERS_OF_TEN: [u64; WORD_DIGITS + 1] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000];
+
+/// Returns the value and the number of the digits at the start of a word. It has no branch that depends on that number.
+#[inline(always)]
+fn leading_digits(word: [u8; WORD_DIGITS]) -> (u64, usize) {
+    let each = |byte: u8| u64::from_le_bytes([byte; WORD_DIGITS]);
+    let digits = u64::from_le_bytes(word) ^ each(b'0');
+    let others = (digits.wrapping_add(each(0x7f - 9)) | digits) & each(0x80);
+    let length = others.trailing_zeros() / 8;
+
+    // Each step joins neighboring groups of digits.
+    let ones = digits.unbounded_shl(u64::BITS - 8 * length);
+    let tens = (ones.wrapping_mul(10 << 8 | 1) >> 8) & 0x00ff_00ff_00ff_00ff;
+    let thousands = (tens.wrapping_mul(100 << 16 | 1) >> 16) & 0x0000_ffff_0000_ffff;
+    (thousands.wrapping_mul(10_000 << 32 | 1) >> 32, length as usize)
+}
+
 /// The initial capacity of `Cursor::open_items`, which suffices for most records.
 const OPEN_ITEMS_CAPACITY: usize = 32;
 /// A longer outermost collection takes over the memory of `Cursor::open_items` instead of copying.
@@ -337,22 +356,24 @@ impl<'a> Cursor<'a> {
     /// any other input, and near the end of the window, it consumes nothing and returns `None`.
     #[inline(always)]
     pub(crate) fn short_integer(&mut self) -> Option<i64> {
-        // A fixed length lets the compiler unroll the loop and omit its bounds checks.
         let bytes: &[u8; SHORT_DIGITS_MAX + 1] = self.bytes[self.at..].first_chunk()?;
-
-        let mut number = 0_u64;
-        for (length, byte) in bytes.iter().enumerate() {
-            let digit = u64::from(*byte).wrapping_sub(u64::from(b'0'));
-            if digit > 9 {
-                let is_decimal = length == 1 || (length > 1 && bytes[0] != b'0');
-                return (is_decimal && is_delimiter(*byte)).then(|| {
-                    self.at += length;
-                    number.cast_signed()
-                });
+        let (mut number, mut length) = leading_digits(*bytes.first_chunk()?);
+        if length == WORD_DIGITS {
+            let (low, digits) = leading_digits(*bytes[WORD_DIGITS..].first_chunk()?);
+            number = number * POWERS_OF_TEN[digits] + low;
+            length += digits;
+            while (2 * WORD_DIGITS..SHORT_DIGITS_MAX).contains(&length) && bytes[length].is_ascii_digit() {
+                number = number * 10 + u64::from(bytes[length] - b'0');
+                length += 1;
             }
-            number = number * 10 + digit;
         }
-        None
+
+        let is_decimal = (length == 1) | ((length > 1) & (bytes[0] != b'0'));
+        if !(is_decimal && is_delimiter(bytes[length])) {
+            return None;
+        }
+        self.at += length;
+        Some(number.cast_signed())
     }
 
     fn long_number(&mut self, start: usize) -> Parsed<Datum> {

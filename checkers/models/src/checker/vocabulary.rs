@@ -32,12 +32,29 @@ pub struct Vocabulary {
     pub(crate) signatures: &'static [Signature],
     /// Finds operations that match their signature but conflict with the rest of the history, such
     /// as a read that returns rows when clients only write numbers.
-    pub(crate) conflicts: fn(&[PairedOperation<'_>]) -> Vec<Conflict>,
+    pub(crate) conflicts: fn(Operations<'_>) -> Vec<Conflict>,
     /// Whether the verdict depends on how the history ends, so that a later operation can undo a
     /// violation.
     pub(crate) depends_on_end: bool,
     /// The vocabulary from which this one takes its functions, if there is one.
     pub(crate) base: Option<&'static Vocabulary>,
+}
+
+/// The operations among which a vocabulary looks for conflicts.
+#[derive(Clone, Copy)]
+pub(crate) enum Operations<'h> {
+    All(&'h History<'h>),
+    Only(PairedOperation<'h>),
+}
+
+impl<'h> Operations<'h> {
+    pub(crate) fn iter(self) -> impl Iterator<Item = PairedOperation<'h>> {
+        let count = if let Operations::All(history) = self { history.operations().len() as u32 } else { 1 };
+        (0..count).map(move |number| match self {
+            Operations::All(history) => history.operation(number),
+            Operations::Only(operation) => operation,
+        })
+    }
 }
 
 /// The position of an operation, and a clause that says why the model cannot use its value.
@@ -113,11 +130,11 @@ impl Vocabulary {
             return Vec::new();
         }
 
-        let operations: Vec<_> = history.operations().collect();
-        let problems = operations.iter().enumerate().filter_map(|(at, operation)| Some((at, self.problem(operation)?)));
+        let problems =
+            history.operations().enumerate().filter_map(|(at, operation)| Some((at, self.problem(&operation)?)));
         let mut problems: BTreeMap<usize, Problem> = problems.collect();
-        accept_constants(&operations, &mut problems);
-        for (at, clause) in (self.conflicts)(&operations) {
+        accept_constants(history, &mut problems);
+        for (at, clause) in (self.conflicts)(Operations::All(history)) {
             problems.entry(at).or_insert(Problem::Conflict(clause));
         }
         if problems.is_empty() {
@@ -129,7 +146,7 @@ impl Vocabulary {
     /// Whether the operation would fit as the only operation of a history. This does not apply
     /// [`accept_constants`], which needs all operations.
     pub fn fits_alone(&self, operation: &PairedOperation<'_>) -> bool {
-        self.problem(operation).is_none() && (self.conflicts)(std::slice::from_ref(operation)).is_empty()
+        self.problem(operation).is_none() && (self.conflicts)(Operations::Only(*operation)).is_empty()
     }
 
     /// Returns the reason why an operation does not match its signature, if it does not.
@@ -157,14 +174,14 @@ pub(crate) fn has_invocation(operation: &PairedOperation<'_>) -> bool {
 
 /// Removes the problems of values that carry no information because they never vary: a placeholder
 /// that every read passes, such as `0`, and a status that every write returns, such as `200`.
-fn accept_constants(operations: &[PairedOperation<'_>], problems: &mut BTreeMap<usize, Problem>) {
+fn accept_constants(history: &History<'_>, problems: &mut BTreeMap<usize, Problem>) {
     let candidates = problems.iter().filter_map(|(at, problem)| match problem {
-        Problem::Argument(Shape::Nothing) => Some((operations[*at].f(), true)),
-        Problem::Result(Shape::Acknowledgement) => Some((operations[*at].f(), false)),
+        Problem::Argument(Shape::Nothing) => Some((history.operation(*at as u32).f(), true)),
+        Problem::Result(Shape::Acknowledgement) => Some((history.operation(*at as u32).f(), false)),
         _ => None,
     });
     for (f, is_argument) in candidates.collect::<BTreeSet<_>>() {
-        let calls = operations.iter().filter(|operation| operation.f() == f);
+        let calls = history.operations().filter(|operation| operation.f() == f);
         let calls: Vec<_> = calls.filter(|call| call.is_ok()).collect();
         if if is_argument { is_placeholder(&calls) } else { is_status(&calls) } {
             problems.retain(|at, problem| {
@@ -173,16 +190,16 @@ fn accept_constants(operations: &[PairedOperation<'_>], problems: &mut BTreeMap<
                     Problem::Result(Shape::Acknowledgement) => !is_argument,
                     _ => false,
                 };
-                !is_same_kind || operations[*at].f() != f
+                !is_same_kind || history.operation(*at as u32).f() != f
             });
         }
     }
 }
 
 /// Whether all calls pass one scalar that does not select what they return.
-fn is_placeholder(calls: &[&PairedOperation<'_>]) -> bool {
+fn is_placeholder(calls: &[PairedOperation<'_>]) -> bool {
     let Some(argument) = calls.first().map(|call| call.argument()) else { return false };
-    let is_scalar_or_named = |call: &&PairedOperation<'_>| !is_composite(call.value()) || argument.as_name().is_some();
+    let is_scalar_or_named = |call: &PairedOperation<'_>| !is_composite(call.value()) || argument.as_name().is_some();
     !is_composite(argument)
         && calls.iter().all(|call| call.argument() == argument)
         && calls.iter().all(is_scalar_or_named)
@@ -190,7 +207,7 @@ fn is_placeholder(calls: &[&PairedOperation<'_>]) -> bool {
 }
 
 /// Whether several calls all return one value that does not look like a refusal.
-fn is_status(calls: &[&PairedOperation<'_>]) -> bool {
+fn is_status(calls: &[PairedOperation<'_>]) -> bool {
     let [first, _, ..] = calls else { return false };
     let is_refusal =
         matches!(first.value(), Datum::Bool(false) | Datum::Int(..=0)) || first.value().as_name().is_some();

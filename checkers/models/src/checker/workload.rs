@@ -71,7 +71,11 @@ impl<'r> Workload<'r> {
 
     /// Whether the history has transactions and is not a long-fork workload.
     pub(crate) fn has_transactions(&self) -> bool {
-        *self.has_transactions.get_or_init(|| !is_long_fork(self) && self.history.client_events().any(is_transaction))
+        *self.has_transactions.get_or_init(|| {
+            !is_long_fork(self)
+                && self.history.has_value(micro_operations::has_micro_operations)
+                && self.history.client_events().any(is_transaction)
+        })
     }
 }
 

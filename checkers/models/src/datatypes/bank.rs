@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::checker::context::Context;
 use crate::checker::read_results::{is_read, is_write, results};
 use crate::checker::shape::Shape;
-use crate::checker::vocabulary::{Conflict, Signature, Vocabulary, has_invocation};
+use crate::checker::vocabulary::{Conflict, Operations, Signature, Vocabulary, has_invocation};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, RefutedBy, TimeOrder, per_key};
 use crate::verdict::options::DataOptions;
@@ -65,7 +65,8 @@ fn names_accounts(operation: &PairedOperation<'_>) -> bool {
 
 /// Finds reads that list other accounts than the first such read of their bank. Their totals are
 /// not comparable.
-fn conflicts(operations: &[PairedOperation<'_>]) -> Vec<Conflict> {
+fn conflicts(operations: Operations<'_>) -> Vec<Conflict> {
+    let operations = &Vec::from_iter(operations.iter());
     if !operations.iter().any(names_accounts) {
         return Vec::new();
     }

@@ -8,6 +8,7 @@ pub mod atomicity;
 pub(crate) mod causality;
 pub(crate) mod failed_deletes;
 pub mod fast_path;
+pub(crate) mod focus;
 pub(crate) mod input;
 mod intervals;
 pub(crate) mod known_order;

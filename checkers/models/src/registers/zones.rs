@@ -32,6 +32,8 @@ struct Zone {
     last_read: i64,
     /// Whether the version certainly exists, because it was read or acknowledged.
     took_effect: bool,
+    /// The node of the change, or [`INITIAL`].
+    version: u32,
 }
 
 impl Zone {
@@ -61,7 +63,13 @@ pub(crate) fn zones_by_key(registers: &Registers, nodes: &[Node], impossible: &[
         changes[node.key as usize] += 1;
     }
     let mut by_key: Vec<Zones> = changes.iter().map(|count| Zones { zones: Vec::with_capacity(count + 1) }).collect();
-    let initial = Zone { first_end: BEFORE_ALL, write_begin: BEFORE_ALL, last_read: BEFORE_ALL, took_effect: true };
+    let initial = Zone {
+        first_end: BEFORE_ALL,
+        write_begin: BEFORE_ALL,
+        last_read: BEFORE_ALL,
+        took_effect: true,
+        version: INITIAL,
+    };
     for key in &mut by_key {
         key.zones.push(initial);
     }
@@ -71,7 +79,13 @@ pub(crate) fn zones_by_key(registers: &Registers, nodes: &[Node], impossible: &[
         zone_of[at] = zones.len() as u32;
         let begin = time(op(node).invoked);
         let end = time(op(node).completed);
-        zones.push(Zone { first_end: end, write_begin: begin, last_read: BEFORE_ALL, took_effect: end != NEVER });
+        zones.push(Zone {
+            first_end: end,
+            write_begin: begin,
+            last_read: BEFORE_ALL,
+            took_effect: end != NEVER,
+            version: at as u32,
+        });
     }
 
     for node in nodes.iter().filter(|node| node.is_read && node.version != UNKNOWN) {
@@ -93,48 +107,35 @@ pub(crate) fn zones_by_key(registers: &Registers, nodes: &[Node], impossible: &[
 impl Zones {
     /// Returns true if no two versions must precede each other when reads start `delta` earlier.
     pub(crate) fn is_atomic(&self, delta: u64) -> bool {
-        self.has_no_conflict(i64::try_from(delta).unwrap_or(NEVER), 0)
+        has_no_conflict(&self.zones, i64::try_from(delta).unwrap_or(NEVER), 0)
     }
 
     /// Returns true if no two versions must precede each other, even when tied times count as
     /// ordered.
     pub(crate) fn is_strictly_atomic(&self) -> bool {
-        self.has_no_conflict(0, 1)
+        has_no_conflict(&self.zones, 0, 1)
     }
 
-    /// Returns true if no two zones must precede each other when reads start `delta` earlier. A
-    /// `tie_margin` of 1 makes equal times count as ordered.
-    fn has_no_conflict(&self, delta: i64, tie_margin: i64) -> bool {
-        // The *predecessors* of a zone are the zones that must precede it. A conflict exists if the
-        // zone must also precede one of them, so only the predecessor that begins last matters.
-        // `latest` holds its `last_begin` and its index. `second` is the runner-up, which is used
-        // if `latest` is the zone itself.
-        let mut latest = (i64::MIN, usize::MAX);
-        let mut second = i64::MIN;
-
-        // In order of `last_begin`, the set of a version's predecessors only grows.
-        let mut by_begin: Vec<(i64, usize)> =
-            self.zones.iter().enumerate().map(|(at, zone)| (zone.last_begin(delta), at)).collect();
-        by_begin.sort_unstable();
-        let mut next = 0;
-        for (begin, at) in by_begin {
-            while next < self.zones.len() && self.zones[next].first_end < begin + tie_margin {
-                let other = self.zones[next].last_begin(delta);
-                if other > latest.0 {
-                    second = latest.0;
-                    latest = (other, next);
-                } else {
-                    second = second.max(other);
-                }
-                next += 1;
+    /// Returns some versions that include all those on a cycle.
+    ///
+    /// The zones are cut into groups, so that no zone must precede a zone of an earlier group. Each cycle is then
+    /// within one group.
+    pub(crate) fn conflicting_versions(&self) -> Vec<u32> {
+        let mut versions = Vec::new();
+        let mut start = 0;
+        let mut last_begin = BEFORE_ALL;
+        for (at, zone) in self.zones.iter().enumerate() {
+            last_begin = last_begin.max(zone.last_begin(0));
+            if self.zones.get(at + 1).is_some_and(|next| next.first_end <= last_begin) {
+                continue;
             }
-
-            let other = if latest.1 == at { second } else { latest.0 };
-            if other + tie_margin > self.zones[at].first_end {
-                return false;
+            let group = &self.zones[start..=at];
+            if group.len() > 1 && !has_no_conflict(group, 0, 0) {
+                versions.extend(group.iter().map(|zone| zone.version));
             }
+            start = at + 1;
         }
-        true
+        versions
     }
 
     /// Returns Delta, found by binary search, or `None` if no earlier start of the reads makes the
@@ -154,4 +155,39 @@ impl Zones {
         }
         Some(high)
     }
+}
+
+/// Returns true if no two zones must precede each other when reads start `delta` earlier. The zones must be sorted by
+/// `first_end`. A `tie_margin` of 1 makes equal times count as ordered.
+fn has_no_conflict(zones: &[Zone], delta: i64, tie_margin: i64) -> bool {
+    // The *predecessors* of a zone are the zones that must precede it. A conflict exists if the
+    // zone must also precede one of them, so only the predecessor that begins last matters.
+    // `latest` holds its `last_begin` and its index. `second` is the runner-up, which is used
+    // if `latest` is the zone itself.
+    let mut latest = (i64::MIN, usize::MAX);
+    let mut second = i64::MIN;
+
+    // In order of `last_begin`, the set of a version's predecessors only grows.
+    let mut by_begin: Vec<(i64, usize)> =
+        zones.iter().enumerate().map(|(at, zone)| (zone.last_begin(delta), at)).collect();
+    by_begin.sort_unstable();
+    let mut next = 0;
+    for (begin, at) in by_begin {
+        while next < zones.len() && zones[next].first_end < begin + tie_margin {
+            let other = zones[next].last_begin(delta);
+            if other > latest.0 {
+                second = latest.0;
+                latest = (other, next);
+            } else {
+                second = second.max(other);
+            }
+            next += 1;
+        }
+
+        let other = if latest.1 == at { second } else { latest.0 };
+        if other + tie_margin > zones[at].first_end {
+            return false;
+        }
+    }
+    true
 }

@@ -10,12 +10,14 @@
 //! observations is no evidence, so its verdict is `unknown`. Two calls are *tied* if one starts at
 //! the instant at which the previous call of the same client ended.
 
+use std::convert::Infallible;
+
 use hearsay_support::parallel;
 
 use super::counterexample::{Borrowed, Core, Why, core};
 use super::explanation::{Describe, explain_core, named};
 use super::frontier::{Called, Effect, Ended, Limits, SequentialModel};
-use super::objects::{Calls, Elements, Object, describe_register_op, describer, object_of_key, objects};
+use super::objects::{Calls, Elements, Object, Objects, describe_register_op, describer, object_of_key};
 use super::shortcuts::beam;
 use super::shortcuts::known_order::Decided;
 use super::shortcuts::two_atomic::{Access, TimingResult, check_last_two};
@@ -84,13 +86,15 @@ where
 /// # Errors
 /// Returns an error if the history contains other kinds of operations or values.
 pub(crate) fn check_history(checker: &str, history: &History<'_>, options: &CheckOptions) -> Result<Verdict, String> {
-    let objects = objects(history, options.threads)?;
+    let objects = Objects::of(history)?;
     let mut verdict = Verdict::new(checker);
     verdict.assumptions.push("The records are in real-time order.".to_owned());
     if !history.has_real_time() {
+        objects.keys.iter().try_for_each(|key| objects.build(key).map(drop))?;
         return Ok(verdict.inconclusive(no_real_time()));
     }
-    Ok(check_linearizability(&objects, &describer(history), options, verdict))
+    let reports = check_each(&objects.keys, options, objects.has_varying_versions(), |key| objects.build(key))?;
+    Ok(conclude_linearizability(reports, &describer(history), verdict))
 }
 
 /// Checks some keys of plain registers by a search.
@@ -100,10 +104,10 @@ pub(crate) fn check_keys(
     keys: &[&KeyHistory<'_>],
     options: &CheckOptions,
 ) -> Verdict {
-    let objects = parallel::map(keys, options.threads, |key| object_of_key(registers, key));
+    let Ok(reports) = check_each(keys, options, false, |key| Ok::<_, Infallible>(object_of_key(registers, key)));
     let mut verdict = Verdict::new(checker);
     verdict.assume_one_clock(options);
-    check_linearizability(&objects, &|number| describe_register_op(registers, number), options, verdict)
+    conclude_linearizability(reports, &|number| describe_register_op(registers, number), verdict)
 }
 
 /// Returns true if the search finds a linearization of a key.
@@ -215,42 +219,72 @@ fn access(call: &Called<RegisterCall>) -> Access {
     Access { value: Some(u64::from(value)).filter(|value| *value > 0), is_read, began: call.began, ended: call.ended }
 }
 
-/// Checks all objects for linearizability, in parallel, and completes `verdict`.
-fn check_linearizability(
-    objects: &[Object],
-    describe: Describe<'_>,
+/// The result of checking one key for linearizability.
+struct KeyReport {
+    report: ObjectReport,
+    method: Method,
+    operations: u64,
+    /// The object, unless it holds and so needs no explanation.
+    object: Option<Object>,
+}
+
+/// Builds the object of each key and checks it for linearizability, in parallel.
+fn check_each<K: Sync, E: Send>(
+    keys: &[K],
     options: &CheckOptions,
-    verdict: Verdict,
-) -> Verdict {
-    let has_varying_versions = objects.iter().any(|object| match &object.calls {
-        Calls::Register { versions, .. } => versions.iter().flatten().min() != versions.iter().flatten().max(),
-        Calls::Text { .. } => false,
-    });
-    let check = |object: &Object, budget: &Budget| match &object.calls {
-        Calls::Register { .. } => check_register(&object.calls, has_varying_versions, budget),
-        Calls::Text { calls, elements } => check_text(calls, elements, budget),
+    has_varying_versions: bool,
+    build: impl Fn(&K) -> Result<Object, E> + Sync,
+) -> Result<Vec<KeyReport>, E> {
+    let check = |object: Object, budget: &Budget| {
+        let (report, method) = match &object.calls {
+            Calls::Register { .. } => check_register(&object.calls, has_varying_versions, budget),
+            Calls::Text { calls, elements } => check_text(calls, elements, budget),
+        };
+        let operations = object.operations.len() as u64;
+        KeyReport { object: (report.0 != ObjectResult::Holds).then_some(object), report, method, operations }
     };
 
     // Keys that are checked in parallel share the memory budget. A key that exceeds its share is
     // checked again alone with the full budget, so the verdict does not depend on the number of
     // threads.
-    let parallelism = options.threads.clamp(1, objects.len().max(1) as u64);
+    let parallelism = options.threads.clamp(1, keys.len().max(1) as u64);
     let part = Budget { memory_bytes_max: options.budget.memory_bytes_max / parallelism, ..options.budget.clone() };
-    let mut results = parallel::map(objects, options.threads, |object| check(object, &part));
-    if parallelism > 1 {
-        for (object, result) in objects.iter().zip(&mut results) {
-            if matches!(&result.0.0, ObjectResult::Unknown(why) if why.reason == Reason::Memory) {
-                *result = check(object, &options.budget);
-            }
+    let reports = parallel::map(keys, options.threads, |key| Ok(check(build(key)?, &part)));
+    let mut reports = reports.into_iter().collect::<Result<Vec<_>, E>>()?;
+    for key in &mut reports {
+        if parallelism > 1
+            && matches!(&key.report.0, ObjectResult::Unknown(why) if why.reason == Reason::Memory)
+            && let Some(object) = key.object.take()
+        {
+            *key = check(object, &options.budget);
+        }
+    }
+    Ok(reports)
+}
+
+/// Completes `verdict` with the results of all keys.
+fn conclude_linearizability(reports: Vec<KeyReport>, describe: Describe<'_>, mut verdict: Verdict) -> Verdict {
+    let mut method_counts = [0_u64; 3];
+    let mut held = PriorCounts::default();
+    let mut objects = Vec::new();
+    let mut results = Vec::new();
+    for KeyReport { report, method, operations, object } in reports {
+        method_counts[method as usize] += 1;
+        if let Some(object) = object {
+            objects.push(object);
+            results.push(report);
+            continue;
+        }
+        let (_, observations, assumption) = report;
+        held.keys += 1;
+        held.operations += operations;
+        held.observations += observations;
+        if let Some(assumption) = assumption {
+            verdict.assume(assumption);
         }
     }
 
-    let mut method_counts = [0_u64; 3];
-    for (_, method) in &results {
-        method_counts[*method as usize] += 1;
-    }
-    let results = results.into_iter().map(|(result, _)| result).collect();
-    let mut verdict = conclude(objects, describe, results, verdict, "not-linearizable", PriorCounts::default());
+    let mut verdict = conclude(&objects, describe, results, verdict, "not-linearizable", held);
     for (name, count) in ["keys_by_version", "keys_by_time", "keys_by_search"].into_iter().zip(method_counts) {
         verdict.count(name, count);
     }

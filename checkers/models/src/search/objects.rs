@@ -125,15 +125,43 @@ pub(super) fn brief(value: &Datum) -> String {
 
 /// Splits a history into objects. Returns an error if an operation does not fit the data types.
 pub(crate) fn objects(history: &History<'_>, threads: u64) -> Result<Vec<Object>, String> {
-    if let Some(error) = &history.source.pairing_error {
-        return Err(error.to_string());
+    let objects = Objects::of(history)?;
+    parallel::map(&objects.keys, threads, |key| objects.build(key)).into_iter().collect()
+}
+
+/// A key, with the numbers of its operations.
+pub(crate) type KeyOperations<'h> = (Option<&'h Datum>, Vec<u32>);
+
+/// Builds the objects of a history one at a time.
+pub(crate) struct Objects<'h> {
+    history: &'h History<'h>,
+    pub(crate) keys: Vec<KeyOperations<'h>>,
+    is_versioned: bool,
+}
+
+impl<'h> Objects<'h> {
+    /// Returns an error if the records of the history could not be paired.
+    pub(crate) fn of(history: &'h History<'h>) -> Result<Objects<'h>, String> {
+        if let Some(error) = &history.source.pairing_error {
+            return Err(error.to_string());
+        }
+        Ok(Objects { history, keys: history.by_key(), is_versioned: has_usable_versions(history) })
     }
-    let versioned = has_usable_versions(history);
-    let built = parallel::map(&history.by_key(), threads, |(key, numbers)| {
-        let operations: Vec<_> = numbers.iter().map(|number| history.operation(*number)).collect();
-        object(history, *key, &operations, versioned)
-    });
-    built.into_iter().collect()
+
+    /// Returns an error if an operation does not fit the data types.
+    pub(crate) fn build(&self, (key, numbers): &KeyOperations<'_>) -> Result<Object, String> {
+        let operations: Vec<_> = numbers.iter().map(|number| self.history.operation(*number)).collect();
+        object(self.history, *key, &operations, self.is_versioned)
+    }
+
+    /// Whether the system reported different versions of some register.
+    pub(crate) fn has_varying_versions(&self) -> bool {
+        let varies = |key| match self.build(key).map(|object| object.calls) {
+            Ok(Calls::Register { versions, .. }) => versions.iter().flatten().min() != versions.iter().flatten().max(),
+            _ => false,
+        };
+        self.is_versioned && self.keys.iter().any(varies)
+    }
 }
 
 /// Returns true if the history has usable versions. Several versions that are all equal are not
@@ -282,11 +310,23 @@ fn called<C>(call: C, operation: &PairedOperation<'_>) -> Called<C> {
     Called { call, began: operation.began.into(), ended: operation.ended.map(u64::from), optional: false }
 }
 
-fn register_calls(history: &History<'_>, operations: &[PairedOperation<'_>], versioned: bool) -> Result<Calls, String> {
+fn register_calls<'h>(
+    history: &History<'_>,
+    operations: &[PairedOperation<'h>],
+    versioned: bool,
+) -> Result<Calls, String> {
     let mut numbers: BTreeMap<&Datum, u32> = BTreeMap::from_iter([(&Datum::Nil, 0)]);
-    let mut number = |value| {
-        let next_number = numbers.len() as u32;
-        *numbers.entry(value).or_insert(next_number)
+    // Most registers with compare-and-set hold only a few small integers.
+    let mut small_numbers = [None; 16];
+    let mut number = |value: &'h Datum| {
+        let mut find = || {
+            let next_number = numbers.len() as u32;
+            *numbers.entry(value).or_insert(next_number)
+        };
+        match value.as_int().and_then(|small| small_numbers.get_mut(usize::try_from(small).ok()?)) {
+            Some(known) => *known.get_or_insert_with(find),
+            None => find(),
+        }
     };
 
     let mut calls = Vec::with_capacity(operations.len());

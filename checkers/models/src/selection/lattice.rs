@@ -8,6 +8,7 @@
 //! guarantees here require a single version order per key, as last-write-wins provides. PRAM,
 //! causal consistency and causal memory do not, so they do not imply the session guarantees.
 
+use super::focused::FocusedCase;
 use super::preparation::PreparedCase;
 use super::registry::find;
 use crate::checker::case::Case;
@@ -124,18 +125,22 @@ pub fn strongest(case: &Case, options: &CheckOptions) -> Lattice {
 /// deadline.
 pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice {
     let prepared = PreparedCase::of(case);
-    let check_model = |model: &'static str| {
+    let check_model = |model: &'static str, focused: Option<&FocusedCase<'_, '_>>| {
         let mut options = options();
         options.real_time_writes |= model == "linearizable";
         let checker = find(model).expect("every model has a checker");
-        Standing::checked(model, options.observer.around(model, || prepared.check(checker, &options)))
+        let check =
+            || focused.and_then(|it| it.check(checker, &options)).unwrap_or_else(|| prepared.check(checker, &options));
+        Standing::checked(model, options.observer.around(model, check))
     };
     let (models, implied): (Vec<_>, Vec<_>) = models_of(prepared.history()).into_iter().unzip();
-    let strongest_result = check_model(models[0]);
+    let strongest_result = check_model(models[0], None);
     let common = options();
     let all_follow = strongest_result.judgement == Judgement::Holds
         && models[1..].iter().all(|model| !is_conditional(models[0], model, &common));
     let is_long = prepared.history().len() > EXPLAINED_OPERATIONS_MAX;
+    let needs_focus = is_long && strongest_result.judgement == Judgement::Violated;
+    let focused = if needs_focus { FocusedCase::of(&prepared, &common) } else { None };
 
     // The weakest models come first, because they are the cheapest to check.
     let mut standings: Vec<Standing> = Vec::new();
@@ -150,7 +155,7 @@ pub fn strongest_by(case: &Case, options: impl Fn() -> CheckOptions) -> Lattice 
             Some(weaker) if is_long => {
                 Standing::inferred(model, Judgement::Violated, weaker.follows_from.unwrap_or(weaker.model))
             }
-            _ => check_model(model),
+            _ => check_model(model, focused.as_ref()),
         });
     }
     standings.push(strongest_result);

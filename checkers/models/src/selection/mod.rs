@@ -8,7 +8,9 @@
 pub mod aliases;
 pub mod applicable;
 pub mod check;
+pub mod defaults;
 mod fit;
+mod focused;
 mod initial_zero;
 pub mod lattice;
 pub mod linearization;

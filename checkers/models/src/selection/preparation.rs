@@ -168,7 +168,7 @@ impl<'c> PreparedCase<'c> {
 
 /// Runs the model. For a register model, also applies the rules for nil reads and for registers that
 /// start at 0.
-fn check_history(checker: &Checker, history: &History<'_>, context: &Context<'_>) -> Verdict {
+pub(super) fn check_history(checker: &Checker, history: &History<'_>, context: &Context<'_>) -> Verdict {
     // These models take nil for an empty object. Knossos's convention applies only to registers.
     let reads_nil_as_empty =
         matches!(checker.name, "set" | "set-full" | "removals" | "counter" | "eventual" | "bank" | "final-values");

@@ -1,7 +1,7 @@
 //! The operations that the isolation levels understand.
 
 use crate::checker::shape::is_composite;
-use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
+use crate::checker::vocabulary::{Conflict, Operations, Signature, Vocabulary};
 use hearsay_history::event::Outcome;
 use hearsay_history::ignorable::is_acknowledgement;
 use hearsay_history::operation::PairedOperation;
@@ -14,7 +14,8 @@ pub static OPERATIONS: Vocabulary = Vocabulary { conflicts, ..Vocabulary::of(&[S
 
 /// Finds the transactions that contain anything other than reads, writes and appends of single
 /// keys.
-fn conflicts(operations: &[PairedOperation<'_>]) -> Vec<Conflict> {
+fn conflicts(operations: Operations<'_>) -> Vec<Conflict> {
+    let operations = &Vec::from_iter(operations.iter());
     // Whether some write stores a collection. Only then may a read return a map or a set.
     let writes_collections = std::cell::LazyCell::new(|| {
         let all = operations.iter().flat_map(micro_operations).filter_map(parse_micro_operation);

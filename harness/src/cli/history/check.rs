@@ -1,25 +1,24 @@
 //! `hearsay check`: checks a stored run again, against its plan's expectations or against the named
 //! models. [`super::check_file`] handles standalone histories.
 
+use std::io::BufRead;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use hearsay_checkers::{Case, Judgement, STALENESS, UnknownChecker};
+use hearsay_checkers::import::Format;
+use hearsay_checkers::stream::{Request, Routed};
+use hearsay_checkers::{Lattice, Verdict};
 use hearsay_engine::exit::Outcome;
-use hearsay_engine::report::{Problem, ProblemKind};
-use hearsay_engine::store::{RunDirectory, StoreError, load_case, load_json};
-use hearsay_engine::{
-    AppliedRule, Coverage, Expectations, KeyViolation, Records, Request, Results, RunOutcome, RunRecord, RunReport,
-    can_be_checked_again, judge, options_of, validate, violating_keys,
-};
+use hearsay_engine::recheck::{CheckedRun, HistoryFiles, ModelProgram, RunCheck, RunEvidence};
+use hearsay_engine::report::Problem;
+use hearsay_engine::store::{RunDirectory, load_case};
+use hearsay_engine::{AppliedRule, Coverage, KeyViolation, Results, can_be_checked_again};
 use hearsay_inputs::model_program;
-use hearsay_plan::{Plan, PlanError};
 use hearsay_report::render_judgement;
-use hearsay_workloads::{Expectation, RESTARTS};
 use serde::Serialize;
 
-use super::input::HistoryArgs;
+use super::input::{HistoryArgs, Input};
 use super::jepsen_store::{is_run, list_tests};
 use super::models::ModelArgs;
 use super::progress::Progress;
@@ -63,13 +62,13 @@ const NEEDS_RUN: &str = "--list-keys applies only to a run directory with its pl
 
 /// The result, as `--json` prints it.
 #[derive(Debug, Serialize)]
-pub(super) struct CheckResult {
+struct CheckResult {
     path: String,
     outcome: Outcome,
     exit_code: u8,
     notes: Vec<String>,
     #[serde(rename = "verdicts")]
-    pub(super) results: Results,
+    results: Results,
     #[serde(skip_serializing_if = "Coverage::is_empty")]
     coverage: Coverage,
     problems: Vec<Problem>,
@@ -77,19 +76,6 @@ pub(super) struct CheckResult {
     rules: Vec<AppliedRule>,
     #[serde(skip_serializing_if = "Option::is_none")]
     violating_keys: Option<Vec<KeyViolation>>,
-}
-
-/// The reason why a stored run cannot be checked.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum RunError {
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error(transparent)]
-    Plan(#[from] PlanError),
-    #[error(transparent)]
-    Model(#[from] UnknownChecker),
-    #[error("{0}")]
-    Diagram(String),
 }
 
 /// Runs `hearsay check`.
@@ -148,13 +134,34 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
         };
     }
 
-    let checked = check_run(path, args);
+    let checked = args.with_run_check(|check| check.check(path));
     drop(progress);
-    let result = match checked {
-        Ok(result) => result,
+    let CheckedRun { case, report, notes, violating_keys } = match checked {
+        Ok(checked) => checked,
         Err(error) => return report_usage_error(&error),
     };
+    if let Some(svg) = &args.models.svg {
+        // Prefer an unexpected verdict for the diagram.
+        let mut verdicts =
+            Vec::from_iter(report.verdicts.iter().filter(|judged| can_be_checked_again(&judged.verdict.checker)));
+        verdicts.sort_by_key(|judged| judged.outcome == Outcome::AsExpected);
+        let verdicts = Vec::from_iter(verdicts.into_iter().map(|judged| judged.verdict.clone()));
+        if let Err(error) = strongest::draw(svg, &case, &args.models.options(), &verdicts) {
+            return report_usage_error(&error);
+        }
+    }
 
+    let result = CheckResult {
+        path: path.display().to_string(),
+        outcome: report.outcome,
+        exit_code: report.exit_code,
+        notes,
+        results: report.results(),
+        coverage: report.coverage,
+        problems: report.problems,
+        rules: report.rules,
+        violating_keys,
+    };
     if args.json {
         print_json(&result);
     } else {
@@ -165,155 +172,56 @@ pub(crate) fn run(args: &CheckArgs) -> ExitCode {
     ExitCode::from(result.exit_code)
 }
 
-/// Loads a stored run, and judges it again.
-pub(super) fn check_run(path: &Path, args: &CheckArgs) -> Result<CheckResult, RunError> {
-    let case = load_case(path)?;
-    let mut plan = load_plan(path)?;
-    let run = RunDirectory::open(path);
-    let records = Records::load(&run)?;
-    let needs_report =
-        (plan.is_some() && args.model.is_empty()) || args.model.iter().any(|model| !can_be_checked_again(model));
-    let stored =
-        load_json::<RunReport>(&run.verdict()).or_else(|error| if needs_report { Err(error) } else { Ok(None) })?;
-
-    let mut models = (plan.is_none() || !args.model.is_empty()).then(|| expectations(args, &case, plan.as_ref()));
-    let bounds_staleness = args.model.is_empty() && args.models.options().staleness_ms_max.is_some();
-    if let Some(expect) = models.as_mut().or(plan.as_mut().map(|plan| &mut plan.expect))
-        && bounds_staleness
-    {
-        expect.entry(STALENESS.to_owned()).or_insert(Expectation::Holds);
-    }
-    models.iter().try_for_each(validate)?;
-
-    let ended = case.phases.last().map_or(0, |phase| phase.to);
-    let options = |checker: &str| match &plan {
-        Some(plan) => args.models.limit(options_of(plan, ended, checker)),
-        None => args.models.options(),
-    };
-    let mut record = RunRecord::new(Some(Ok(&case)), &records, RunOutcome::default());
-    restore_outcome(&mut record, &run, stored.as_ref(), models.as_mut());
-    if let Some(plan) =
-        plan.as_ref().filter(|plan| models.as_ref().unwrap_or(&plan.expect).contains_key(model_program::NAME))
-    {
-        record.given.extend(model_program::check_run(&plan.workload, &run, &options(model_program::NAME)));
-    }
-    let reused = Vec::from_iter(record.given.iter().map(|verdict| Some(verdict.checker.clone())));
-    let request = Request { models: models.as_ref(), options: Some(&options), omits_statistics: true };
-    let mut report = judge(plan.as_ref(), record, request);
-    if let Some(stored) = stored {
-        report.staleness = if models.is_some() || bounds_staleness { None } else { stored.staleness };
-        report.rules.extend(
-            stored
-                .rules
-                .into_iter()
-                .filter(|rule| reused.contains(&rule.model) && !report.rules.contains(rule))
-                .collect::<Vec<_>>(),
-        );
+impl CheckArgs {
+    /// Calls `check` with the request for a stored run that these arguments make.
+    pub(super) fn with_run_check<T>(&self, check: impl FnOnce(RunCheck<'_>) -> T) -> T {
+        check(RunCheck {
+            models: &self.model,
+            lists_keys: self.list_keys,
+            limit: &|options| self.models.limit(options),
+            model_program: ModelProgram { name: model_program::NAME, check: model_program::check_run },
+        })
     }
 
-    if let Some(svg) = &args.models.svg {
-        // Prefer an unexpected verdict for the diagram.
-        let mut verdicts =
-            Vec::from_iter(report.verdicts.iter().filter(|judged| can_be_checked_again(&judged.verdict.checker)));
-        verdicts.sort_by_key(|judged| judged.outcome == Outcome::AsExpected);
-        let verdicts = Vec::from_iter(verdicts.into_iter().map(|judged| judged.verdict.clone()));
-        strongest::draw(svg, &case, &args.models.options(), &verdicts).map_err(RunError::Diagram)?;
+    /// Revises the verdicts that depend on the evidence of a run. `files` is `None` for a run directory.
+    pub(super) fn apply_run_evidence(
+        &self,
+        files: Option<Files<'_>>,
+        verdicts: &mut Vec<Verdict>,
+        lattice: Option<&mut Lattice>,
+    ) {
+        self.with_run_check(|check| {
+            let evidence = RunEvidence {
+                check,
+                paths: &self.paths,
+                files: files.as_ref().map(|files| files as &dyn HistoryFiles),
+                has_known_outcomes: self.known.is_some(),
+                has_import_options: self.history.has_flags(),
+                has_memory_limit: self.models.memory.is_some(),
+            };
+            evidence.apply(verdicts, lattice);
+        });
     }
-    let violating_keys = if args.list_keys
-        && let Some(plan) = &plan
-    {
-        let record = RunRecord::new(Some(Ok(&case)), &records, RunOutcome::default());
-        let violated = report.verdicts.iter().map(|it| &it.verdict).filter(|it| it.judgement == Judgement::Violated);
-        Some(violated.flat_map(|verdict| violating_keys(plan, &record, verdict, &options(&verdict.checker))).collect())
-    } else {
-        None
-    };
-
-    Ok(CheckResult {
-        path: path.display().to_string(),
-        outcome: report.outcome,
-        exit_code: report.exit_code,
-        notes: [&case.history.notes[..], &missing_parts(args, &run, plan.as_ref(), &records), &report.notes].concat(),
-        results: report.results(),
-        coverage: report.coverage,
-        problems: report.problems,
-        rules: report.rules,
-        violating_keys,
-    })
 }
 
-/// Takes from the stored report the parts of the record that have no file of their own. Checking again cannot make an
-/// ineffective fault take effect. A check of some `models` needs only the problems that concern them.
-fn restore_outcome(
-    record: &mut RunRecord<'_>,
-    run: &RunDirectory,
-    stored: Option<&RunReport>,
-    models: Option<&mut Expectations>,
-) {
-    let outcome = &mut record.outcome;
-    if let Some(stored) = stored {
-        outcome.interrupted = stored.interrupted;
-        outcome.phases.clone_from(&stored.phases);
-        outcome.faults.clone_from(&stored.faults);
-        outcome.problems.clone_from(&stored.problems);
-        record.given.extend(
-            stored.verdicts.iter().map(|it| it.verdict.clone()).filter(|it| !can_be_checked_again(&it.checker)),
-        );
-    } else {
-        outcome.problem(ProblemKind::DidNotEnd, run.reason_without_verdict());
-    }
-
-    let Some(models) = models else {
-        record.unavailable = stored.map(|stored| stored.unavailable.clone()).unwrap_or_default();
-        return;
-    };
-    // Data that the harness lost must not count against any model.
-    let loss = outcome.problems.iter().find(|problem| record.records.needs_problem(problem)).cloned();
-    outcome.problems.retain(|problem| problem.kind == ProblemKind::NodeDied && models.contains_key(RESTARTS));
-    outcome.problems.extend(loss);
-    // Without a stored verdict, the problems stand for the exits.
-    models.retain(|model, _| model != RESTARTS || record.given.iter().any(|verdict| verdict.checker == RESTARTS));
+/// The files from which a history was read.
+#[derive(Clone, Copy)]
+pub(super) struct Files<'a> {
+    pub(super) args: &'a CheckArgs,
+    pub(super) input: &'a Input,
+    pub(super) format: Option<Format>,
 }
 
-/// Returns notes about the parts of a run that a check lacks or omits.
-fn missing_parts(args: &CheckArgs, run: &RunDirectory, plan: Option<&Plan>, records: &Records) -> Vec<String> {
-    let mut notes = Vec::new();
-    if plan.is_none() && run.verdict().exists() {
-        notes.push("The run has no plan.yaml, so this check does not know its workload or its expectations.");
-    } else if records.facts.is_none() && plan.is_some_and(|plan| plan.workload.command().is_some()) {
-        notes.push("The run has no facts.json, so this check does not know how its programs ended.");
+impl HistoryFiles for Files<'_> {
+    fn format(&self) -> Option<Format> {
+        self.format
     }
-    let omits_exits = !args.model.is_empty() && args.model.iter().all(|model| model != RESTARTS);
-    if omits_exits && records.facts.as_ref().is_some_and(|facts| !facts.exits.is_empty()) {
-        notes.push("A node exited unexpectedly in this run. Omit --model to include that in the verdict.");
-    }
-    notes.into_iter().map(str::to_owned).collect()
-}
 
-fn load_plan(path: &Path) -> Result<Option<Plan>, RunError> {
-    let plan = RunDirectory::open(path).plan();
-    if !path.is_dir() || !plan.exists() {
-        return Ok(None);
+    fn texts(&self) -> Vec<Box<dyn BufRead + '_>> {
+        self.input.texts().map(|text| Box::new(text) as Box<dyn BufRead>).collect()
     }
-    Ok(Some(Plan::load(&plan)?))
-}
 
-/// Returns the expectations of the named models. The default for a run without a plan is all models that apply to it.
-fn expectations(args: &CheckArgs, case: &Case, plan: Option<&Plan>) -> Expectations {
-    if !args.model.is_empty() {
-        // A named model is expected to hold unless the plan expects a violation.
-        let planned = |name: &String| plan.and_then(|plan| plan.expect.get(name)).copied();
-        let asked = |name: &String| planned(name).filter(|expected| *expected != Expectation::Any);
-        let with_expectation = |name: &String| (name.clone(), asked(name).unwrap_or(Expectation::Holds));
-        return args.model.iter().map(with_expectation).collect();
+    fn load(&self, request: &Request<'_>) -> Option<Routed> {
+        self.input.check_or_load(request, self.args.known.as_deref(), &|| self.args.models.options()).ok()
     }
-    let all = hearsay_checkers::models_of(case).into_iter().map(str::to_owned);
-    let expected = |name: String| {
-        // A history alone has neither the final state nor the times of faults.
-        let needs_run_data = ["convergence", "acknowledged-writes", "availability"].contains(&name.as_str());
-        let expectation =
-            if needs_run_data && case.final_state.is_none() { Expectation::Any } else { Expectation::Holds };
-        (name, expectation)
-    };
-    all.map(expected).collect()
 }

@@ -9,13 +9,11 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use hearsay_checkers::import::Format;
-use hearsay_checkers::jepsen_store::DefaultModels;
 use hearsay_checkers::linearization::Orders;
 use hearsay_checkers::stream::{Checked, Request, Routed};
 use hearsay_checkers::transactions::Level;
 use hearsay_checkers::{
-    Case, CheckOptions, Judgement, Lattice, Linearization, REGISTER_MODELS, Reason, Verdict, closest_model, judge,
-    linearizations, strongest_by,
+    Case, CheckError, CheckOptions, Doubt, Findings, Judgement, Lattice, Linearization, Verdict, linearizations,
 };
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::{JudgedVerdict, Problem, required_outcome};
@@ -26,11 +24,10 @@ use hearsay_report::{Layout, render_digest, render_verdicts, worst_of};
 use hearsay_runs::write_history_page;
 use serde::Serialize;
 
-use super::check::CheckArgs;
+use super::check::{CheckArgs, Files};
 use super::input::Input;
 use super::jepsen_store::Comparison;
 use super::progress::Progress;
-use super::run_evidence::{self, Files};
 use super::strongest;
 use crate::cli::output::{Verbosity, print_json, print_result, report_usage_error, verbosity};
 
@@ -253,8 +250,8 @@ fn check_history(args: &CheckArgs, progress: Progress, release: fn(Case)) -> Res
     let observed = progress.observe(args);
     let mut loaded = check_or_load(&observed, &input, &request)?;
     if let Some(Checked { mut verdicts, mut lattice, linearizations, .. }) = loaded.checked {
-        let files = Files { input: &input, format: loaded.format };
-        run_evidence::apply(args, Some(files), &mut verdicts, lattice.as_mut());
+        let files = Files { args, input: &input, format: loaded.format };
+        args.apply_run_evidence(Some(files), &mut verdicts, lattice.as_mut());
         let checked: Vec<String> = verdicts.iter().map(|verdict| verdict.checker.clone()).collect();
         if args.model.is_empty() {
             loaded.notes.extend(input.test_settings.note(&checked));
@@ -282,7 +279,7 @@ fn check_history(args: &CheckArgs, progress: Progress, release: fn(Case)) -> Res
             return Err(input.error(&format!("{}\nhelp: {}", doubt.reason, Doubt::HELP.to_lowercase())));
         }
         let title = format!("hearsay check {}, commit {}", input.name(), hearsay_engine::commit());
-        let files = Files { input: &input, format: loaded.format };
+        let files = Files { args, input: &input, format: loaded.format };
         let code = strongest::check(&title, &loaded.notes, &loaded.case, Some(files), args, progress);
         return Ok(Finished::Printed(code));
     }
@@ -304,33 +301,6 @@ fn check_or_load(args: &CheckArgs, input: &Input, request: &Request<'_>) -> Resu
         routed.notes.extend(input.test_settings.interpret(recording));
     }
     Ok(routed)
-}
-
-/// Violations that may be artifacts of a file that a crash cut off.
-struct Doubt {
-    reason: String,
-    /// The models that are violated if the doubtful records are taken as they are.
-    violated: Vec<String>,
-}
-
-impl Doubt {
-    const HELP: &str = "Add a line end if the last line is complete, or else repair or delete it.";
-
-    /// Makes the verdicts on the history without the doubtful records `unknown` where these records
-    /// decide them.
-    fn apply(&self, verdicts: &mut [Verdict]) -> bool {
-        let is_decided = |it: &&mut Verdict| it.judgement != Judgement::Violated && self.violated.contains(&it.checker);
-        let mut has_changed = false;
-        for verdict in verdicts.iter_mut().filter(is_decided) {
-            let reason = format!("{} The verdict depends on it. {}", self.reason, Doubt::HELP);
-            verdict.judgement = Judgement::Unknown;
-            verdict.evidence = [(Reason::Ambiguous.name().to_owned(), 1.0)].into();
-            verdict.explanation = vec![reason];
-            verdict.operations = Vec::new();
-            has_changed = true;
-        }
-        has_changed
-    }
 }
 
 /// Returns the names of the selected models that the history violates.
@@ -370,74 +340,17 @@ fn require_time_unit(args: &CheckArgs, input: &Input, loaded: &Routed) -> Result
     ))
 }
 
-/// The search steps per key for a model that the workload does not promise.
-const ADDITIONAL_STEPS_MAX: u64 = 2_000_000;
-
-/// The verdicts on a loaded history.
-#[derive(Default)]
-struct Findings {
-    verdicts: Vec<Verdict>,
-    lattice: Option<Lattice>,
-    /// The verdicts that do not affect the exit code.
-    information: Vec<Verdict>,
-    /// The reason for the choice of models.
-    note: Option<String>,
-}
-
-/// Checks the models that the user named, or else the default models. Each model gets new
-/// `options`, and so has its own deadline.
+/// Checks the models that the user named, or else the default models.
 fn check_models(
     args: &CheckArgs,
     input: &Input,
     case: &Case,
     options: &dyn Fn() -> CheckOptions,
 ) -> Result<Findings, String> {
-    let check_each = |names: &[String]| {
-        let verdicts = names.iter().map(|name| judge(case, &[name], &options()).map_err(|error| error.to_string()));
-        verdicts.collect::<Result<Vec<_>, _>>().map(|verdicts| verdicts.concat())
-    };
-    if !args.model.is_empty() {
-        return Ok(Findings { verdicts: check_each(&args.model)?, ..Findings::default() });
-    }
-
-    let DefaultModels { required, additional, note, .. } = input.test_settings.default_models(case, &options());
-    if required.is_empty() {
-        return Err(input.error(&no_model(case)));
-    }
-
-    let is_register_model = |model: &String| REGISTER_MODELS.iter().any(|known| known.name == model && known.unasked);
-    let has_all_levels = Level::ALL.iter().all(|level| required.iter().any(|model| model == level.name()));
-    if (has_all_levels && required.len() == Level::ALL.len())
-        || (required.len() > 1 && required.iter().all(is_register_model))
-    {
-        let lattice = strongest_by(case, options);
-        return Ok(Findings { verdicts: lattice.verdicts(), lattice: Some(lattice), note, ..Findings::default() });
-    }
-
-    let mut verdicts = check_each(&required)?;
-    let mut brief = options();
-    brief.budget.steps_max = brief.budget.steps_max.min(ADDITIONAL_STEPS_MAX);
-    let additional = judge(case, &additional, &brief).map_err(|error| error.to_string())?;
-    let (deciding, information): (Vec<_>, Vec<_>) =
-        additional.into_iter().partition(|verdict| DefaultModels::decides(verdict, &verdicts));
-    verdicts.extend(deciding);
-    verdicts.extend(hearsay_checkers::doubt_fencing_tokens(case));
-    Ok(Findings { verdicts, lattice: None, information, note })
-}
-
-/// The error for a history that no model fits.
-pub(crate) fn no_model(case: &Case) -> String {
-    let recording = case.recording.as_ref();
-    let why = match recording.map(|recording| recording.operations().map(|_| closest_model(recording))) {
-        Some(Err(error)) => return error.to_string(),
-        Some(Ok(Some(misfit))) => format!("\n{misfit}"),
-        _ => String::new(),
-    };
-    format!(
-        "no model fits this history{why}\nhelp: `hearsay inspect` shows how the operations were read\nhelp: `--assume \
-         functions.NAME=put` states the meaning of a function, `--map outcome=FIELD` names a field of statuses, \
-         --ignore skips a function, --model names a model, and --model-program runs your own"
-    )
+    input.test_settings.check(case, &args.model, options).map_err(|error| match error {
+        CheckError::Unknown(error) => error.to_string(),
+        other => input.error(&other),
+    })
 }
 
 /// Checks a history that is in memory, and writes the SVG and HTML files that were requested.
@@ -467,7 +380,7 @@ fn check_loaded(
     };
     let Findings { mut verdicts, mut lattice, information, note } = findings;
     notes.extend(note);
-    run_evidence::apply(args, Some(Files { input, format }), &mut verdicts, lattice.as_mut());
+    args.apply_run_evidence(Some(Files { args, input, format }), &mut verdicts, lattice.as_mut());
 
     if doubt.is_some_and(|doubt| doubt.apply(&mut verdicts)) {
         lattice = None;

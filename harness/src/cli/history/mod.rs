@@ -9,6 +9,5 @@ mod jepsen_store;
 mod models;
 mod progress;
 mod reading;
-mod run_evidence;
 mod store_table;
 mod strongest;

@@ -9,9 +9,8 @@ use hearsay_checkers::{Case, CheckOptions, Judgement, Verdict, strongest, verdic
 use hearsay_engine::exit::Outcome;
 use serde::Serialize;
 
-use super::check::CheckArgs;
+use super::check::{CheckArgs, Files};
 use super::progress::Progress;
-use super::run_evidence::{self, Files};
 use crate::cli::output::{print, print_json, report_usage_error};
 
 /// The result, as `--json` prints it.
@@ -34,7 +33,7 @@ pub(super) fn check(
     progress: Progress,
 ) -> ExitCode {
     let mut lattice = strongest(case, &progress.observe(args).models.options());
-    run_evidence::apply(args, files, &mut lattice.verdicts(), Some(&mut lattice));
+    args.apply_run_evidence(files, &mut lattice.verdicts(), Some(&mut lattice));
     drop(progress);
     if let Some(path) = &args.models.svg
         && let Err(error) = write(path, &lattice.to_svg())

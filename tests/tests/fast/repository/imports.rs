@@ -188,8 +188,13 @@ fn the_harness_has_no_directory_cycles() {
 }
 
 /// The engine's stages, and the other stages that each may import. Every stage may import the shared modules.
-const STAGES: [(&str, &[&str]); 4] =
-    [("execution", &["record"]), ("record", &[]), ("judgment", &["record", "report"]), ("report", &["record"])];
+const STAGES: [(&str, &[&str]); 5] = [
+    ("recheck", &["record", "judgment", "report"]),
+    ("execution", &["record"]),
+    ("record", &[]),
+    ("judgment", &["record", "report"]),
+    ("report", &["record"]),
+];
 
 #[test]
 fn the_stages_of_the_engine_import_in_one_direction() {

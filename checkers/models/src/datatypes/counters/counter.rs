@@ -18,7 +18,7 @@ use super::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
 use super::{increments, linearizable};
 use crate::checker::read_results::is_read;
 use crate::checker::shape::Shape;
-use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
+use crate::checker::vocabulary::{Conflict, Operations, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, final_reads, per_key};
 use crate::verdict::options::CheckOptions;
@@ -69,7 +69,7 @@ pub(crate) const CHANGE: Signature = Signature {
 const INTEGER: Shape = Shape::Custom("an integer", |value, _| matches!(value, Datum::Nil | Datum::Int(_)));
 
 /// Finds the assignments of a history without increments, which is a history of registers.
-fn conflicts(operations: &[PairedOperation<'_>]) -> Vec<Conflict> {
+fn conflicts(operations: Operations<'_>) -> Vec<Conflict> {
     if operations.iter().any(|op| sign(op.f()).is_some()) {
         return Vec::new();
     }

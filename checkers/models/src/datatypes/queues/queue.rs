@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::checker::context::Context;
 use crate::checker::shape::Shape;
-use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
+use crate::checker::vocabulary::{Conflict, Operations, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::verdict::reason::Reason;
@@ -90,7 +90,8 @@ impl<'r> Batches<'r> {
 }
 
 /// Finds dequeues that return parts of enqueued lists, which suggests that those lists are batches.
-fn conflicts(operations: &[PairedOperation<'_>]) -> Vec<Conflict> {
+fn conflicts(operations: Operations<'_>) -> Vec<Conflict> {
+    let operations = &Vec::from_iter(operations.iter());
     let batches = Batches::of(operations);
     let mut parts: BTreeSet<&Datum> = batches.enqueued_lists.iter().filter_map(|list| list.items()).flatten().collect();
     for enqueue in operations.iter().filter(|op| op.f() == "enqueue") {

@@ -19,7 +19,7 @@ use crate::checker::context::Context;
 use crate::checker::final_reads::{self, Finality};
 use crate::checker::read_results::{is_read, is_write};
 use crate::checker::shape::{Shape, is_composite};
-use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
+use crate::checker::vocabulary::{Conflict, Operations, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
 use crate::verdict::reason::Reason;
@@ -67,7 +67,8 @@ pub static OPERATIONS: Vocabulary =
     Vocabulary { conflicts, depends_on_end: true, ..Vocabulary::of(&[ADD, READ_OF_PAIRS, READ]) };
 
 /// Finds reads that return something other than a collection of the added elements.
-pub(crate) fn conflicts<'r>(operations: &[PairedOperation<'r>]) -> Vec<Conflict> {
+pub(crate) fn conflicts<'r>(operations: Operations<'r>) -> Vec<Conflict> {
+    let operations = &Vec::from_iter(operations.iter());
     let adds = || operations.iter().filter(|operation| is_add(operation));
     let items = |operation: &PairedOperation<'r>| -> Option<&'r [Datum]> {
         if !is_read(operation.f()) {

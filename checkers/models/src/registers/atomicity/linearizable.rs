@@ -34,7 +34,7 @@ use crate::checker::per_key::has_nothing_to_judge;
 use crate::checker::read_results::is_read;
 use crate::checker::semantics::Semantics;
 use crate::checker::shape::{Shape, is_composite};
-use crate::checker::vocabulary::{Conflict, Signature, Vocabulary};
+use crate::checker::vocabulary::{Conflict, Operations, Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Needs, OrderOfWrites, Properties, RefutedBy, RegisterProperties, TimeOrder};
 use crate::registers::fast_path;
 use crate::registers::input::not_registers;
@@ -112,13 +112,13 @@ fn is_register_read(f: &str) -> bool {
 }
 
 /// Finds reads that return a different kind of value than every write stores.
-fn conflicts(operations: &[PairedOperation<'_>]) -> Vec<Conflict> {
+fn conflicts(operations: Operations<'_>) -> Vec<Conflict> {
     let mut writes_scalars = false;
     let mut writes_collections = false;
     let mut scalar_reads = false;
     let mut collection_reads = false;
     let is_scalar = |value: &Datum| !is_composite(value) && !matches!(value, Datum::Nil | Datum::Int(0));
-    for operation in operations {
+    for operation in operations.iter() {
         let written = match operation.f() {
             f if is_register_read(f) => {
                 scalar_reads |= operation.result().is_some_and(is_scalar);

@@ -541,13 +541,15 @@ mod tests {
         let result = runner.run(&steps, |steps| {
             let history = History::of_run(&stale_history(&steps));
             let graph = Graph::new(history.registers().unwrap());
+            let proves_all =
+                finds_common_order(&graph, &SessionOrder::new(&graph, SessionEdges::Everything), Model::Memory);
             for model in MODELS {
                 let options = CheckOptions::default();
                 let mut check =
                     VisibilityCheck { graph: &graph, options: &options, found: Vec::new(), explanation: None };
                 prop_assert!(check.run(model).is_ok());
                 let is_proven = finds_common_order(&graph, &SessionOrder::new(&graph, model.session_edges()), model);
-                prop_assert!(!is_proven || check.explanation.is_none(), "{model:?}");
+                prop_assert!(!(is_proven || proves_all) || check.explanation.is_none(), "{model:?}");
                 proven.update(|count| count + u32::from(is_proven));
                 violated.update(|count| count + u32::from(check.explanation.is_some()));
             }

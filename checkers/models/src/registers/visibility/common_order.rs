@@ -20,7 +20,7 @@ const ROUNDS_MAX: usize = 24;
 const STEPS_PER_NODE_MAX: usize = 400;
 
 /// Returns `true` if it finds an order that proves the model.
-pub(super) fn finds_common_order(graph: &Graph<'_>, sessions: &SessionOrder, model: Model) -> bool {
+pub(crate) fn finds_common_order(graph: &Graph<'_>, sessions: &SessionOrder, model: Model) -> bool {
     let count = graph.nodes.len();
     let mut reads = Vec::from_iter((0..count as u32).filter(|node| {
         let node = graph.nodes[*node as usize];

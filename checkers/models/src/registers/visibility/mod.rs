@@ -16,7 +16,7 @@
 //! and a *reads-from edge* leads from a write to a read that returned its value.
 
 pub mod check;
-mod common_order;
+pub(crate) mod common_order;
 pub(crate) mod cycles;
 mod explanation;
 mod null_reads;

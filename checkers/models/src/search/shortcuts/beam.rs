@@ -36,8 +36,8 @@ fn schedule(calls: &[Called<RegisterCall>]) -> Option<Vec<Event>> {
     for (call, called) in (0_u32..).zip(calls) {
         if is_required(called) || !matches!(called.call, RegisterCall::Read(_)) {
             // At equal times invocations sort first, so such calls count as concurrent.
-            times.push((called.began, false, call));
-            times.extend(called.ended.map(|ended| (ended.max(called.began), true, call)));
+            times.push(sort_key(called.began, false, call));
+            times.extend(called.ended.map(|ended| sort_key(ended.max(called.began), true, call)));
         }
     }
     times.sort_unstable();
@@ -46,7 +46,9 @@ fn schedule(calls: &[Called<RegisterCall>]) -> Option<Vec<Event>> {
     let mut slots = vec![0; calls.len()];
     let mut live: Mask = 0;
     let mut indeterminate = VecDeque::new();
-    for (_, is_end, call) in times {
+    for key in times {
+        let call = key as u32;
+        let is_end = key >> u32::BITS & 1 == 1;
         if !is_end {
             slots[call as usize] = live.trailing_ones() as u8;
         }
@@ -64,6 +66,11 @@ fn schedule(calls: &[Called<RegisterCall>]) -> Option<Vec<Event>> {
         }
     }
     Some(events)
+}
+
+/// Packs an event into one number, because numbers sort several times faster than tuples.
+fn sort_key(time: u64, is_end: bool, call: u32) -> u128 {
+    u128::from(time) << u64::BITS | u128::from(is_end) << u32::BITS | u128::from(call)
 }
 
 fn is_required(call: &Called<RegisterCall>) -> bool {
