@@ -90,7 +90,6 @@ pub use hearsay_models::checker::properties::{Needs, OrderOfWrites, Properties, 
 pub use hearsay_models::checker::semantics::{ClockFault, Semantics};
 pub use hearsay_models::checker::vocabulary::Misfit;
 pub use hearsay_models::cluster::availability::check as check_availability;
-pub use hearsay_models::cluster::final_state::READ_DIFFERS;
 pub use hearsay_models::datatypes::locks::fenced_lock::doubt_fencing_tokens;
 pub use hearsay_models::durability::{LOSS_KINDS, has_complete_final_polls, lost_writes};
 pub use hearsay_models::opportunities::{Opportunities, Opportunity, opportunities};
@@ -113,6 +112,8 @@ pub use hearsay_models::selection::sessions::{depends_on_sessions, judge_with_se
 pub use hearsay_models::selection::vocabularies::{declares_its_functions, have_same_functions};
 pub use hearsay_models::verdict::budget::{Budget, Stop, StopFn};
 pub use hearsay_models::verdict::edge::Edge;
+pub use hearsay_models::verdict::figure::Figure;
+pub use hearsay_models::verdict::kind::Kind;
 pub use hearsay_models::verdict::observer::{CheckEvent, Observer};
 pub use hearsay_models::verdict::options::{AvailabilityBounds, CheckOptions, DataOptions, GossipBounds};
 pub use hearsay_models::verdict::reason::Reason;

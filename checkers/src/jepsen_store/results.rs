@@ -9,6 +9,7 @@ use hearsay_history::util::text::listed;
 use hearsay_import::syntax::edn::Cursor;
 use hearsay_models::checker::per_key::has_nothing_to_judge;
 use hearsay_models::selection::promised::is_isolation_level;
+use hearsay_models::verdict::kind::Kind;
 use hearsay_models::verdict::{Judgement, Verdict};
 
 /// The usual names of checkers that do not examine consistency.
@@ -132,14 +133,14 @@ impl StoredResult {
 
     fn explain_our_violation(&self, verdicts: &[Verdict]) -> &'static str {
         let violated = || verdicts.iter().filter(|verdict| verdict.judgement == Judgement::Violated);
-        let kinds: Vec<&str> = violated().flat_map(|verdict| &verdict.kinds).map(|found| &*found.kind).collect();
+        let kinds = Vec::from_iter(violated().flat_map(|verdict| &verdict.kinds).map(|found| &*found.kind));
         let has_only = |allowed: &[&str]| !kinds.is_empty() && kinds.iter().all(|kind| allowed.contains(kind));
         let used_set_full = find(&self.results, "stable-count").is_some();
         let reads_nil = |text: &String| text.contains("read nil") || text.contains("read null");
 
-        if used_set_full && has_only(&["duplicated", "unexpected"]) {
+        if used_set_full && has_only(&[Kind::Duplicated.name(), Kind::Unexpected.name()]) {
             "The stored check accepted reads that contain an element twice, or an element that was never added."
-        } else if used_set_full && kinds.contains(&"missing") {
+        } else if used_set_full && kinds.contains(&Kind::Missing.name()) {
             "The stored check accepts an element if the last read has it. Hearsay requires it in every final read."
         } else if has_only(&["garbage-read"]) {
             "The stored check accepted reads of values that no transaction wrote."

@@ -36,6 +36,7 @@ mod versions;
 
 use std::io::{self, Read};
 
+use hearsay_models::verdict::kind::Kind;
 use hearsay_support::sizes::format_size;
 use thiserror::Error;
 
@@ -205,8 +206,7 @@ pub fn check_stream<'r>(
     judged.notes = notes;
     judged.passes += 1;
     for verdict in &mut judged.verdicts {
-        if sample.is_textual && !verdict.kinds.is_empty() && verdict.kinds.iter().all(|found| found.kind == "thin-air")
-        {
+        if sample.is_textual && !verdict.kinds.is_empty() && verdict.kinds.iter().all(|found| found.is(Kind::ThinAir)) {
             let why = "A read returned a value that no client wrote. It could be an initial value, which one pass cannot \
                        decide. Raise --memory.";
             *verdict = Verdict::new(&verdict.checker).unknown(Reason::Memory, why);

@@ -5,6 +5,7 @@
 
 use std::io::{self, Read};
 
+use hearsay_models::verdict::figure::Figure;
 use hearsay_support::sizes::format_size;
 
 use super::imported::ImportedEvents;
@@ -115,7 +116,7 @@ fn combine_parts(parts: Vec<Verdict>) -> Verdict {
     let count = parts.len() as u64;
     let mut verdict = Verdict::combine(parts, Vacuous::Neutral);
     if count > 1 && verdict.judgement == Judgement::Holds {
-        let reads = verdict.evidence.get("reads_judged").copied().unwrap_or_default() as u64;
+        let reads = verdict.figure(Figure::ReadsJudged).unwrap_or_default() as u64;
         let reads = counted(reads, "read");
         verdict.explanation =
             vec![format!("Checked {reads} and found no violation. The keys were checked in {count} parts.")];
@@ -129,7 +130,7 @@ fn first_violation(mut verdict: Verdict, summary: &PassSummary) -> Option<Verdic
     verdict.evidence.clear();
     verdict.count("keys_judged", summary.keys.len() as u64);
     verdict.count("operations_judged", summary.reads + summary.changes);
-    verdict.count("reads_judged", summary.reads);
+    verdict.count(Figure::ReadsJudged, summary.reads);
     verdict.explanation.push(
         "This is the first violation in the history. Others were not counted, because its key does not fit into the memory limit."
             .to_owned(),

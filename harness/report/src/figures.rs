@@ -1,6 +1,6 @@
 //! Formats the measurements of the gossip checkers for the text report and the HTML page.
 
-use hearsay_checkers::Verdict;
+use hearsay_checkers::{Figure, Verdict};
 use hearsay_engine::report::JudgedVerdict;
 
 /// The heading of the figures.
@@ -8,7 +8,8 @@ pub(crate) const HEADING: &str = "Gossip";
 
 /// Returns the name and value of each measurement. Only checkers that poll the nodes have any.
 pub(crate) fn gossip_figures(verdicts: &[JudgedVerdict]) -> Vec<(&'static str, String)> {
-    let polled = verdicts.iter().map(|judged| &judged.verdict).filter(|verdict| verdict.evidence.contains_key("polls"));
+    let polled =
+        verdicts.iter().map(|judged| &judged.verdict).filter(|verdict| verdict.figure(Figure::Polls).is_some());
     polled.flat_map(figures).collect()
 }
 

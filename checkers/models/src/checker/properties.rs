@@ -1,5 +1,7 @@
 //! The properties of a model that decide which evidence a run collects for it, and which rules can change its verdict.
 
+use crate::verdict::kind::Kind;
+
 /// The properties that each model declares in its registry entry.
 #[derive(Clone, Copy, Debug)]
 pub struct Properties {
@@ -64,7 +66,7 @@ pub enum Timing {
     /// A violation is wrong however slow the system was.
     Independent,
     /// These kinds of violation disappear if the system applies a write later.
-    Deadline(&'static [&'static str]),
+    Deadline(&'static [Kind]),
     /// A lock or a session can expire.
     Lease,
     /// Operations can time out.

@@ -20,6 +20,7 @@ use super::write_order::WriteOrder;
 use crate::checker::case::{Case, FinalState};
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, Domain, OrderOfWrites, Properties, TimeOrder};
+use crate::verdict::figure::Figure;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -117,7 +118,7 @@ fn check_siblings(case: &Case, state: &FinalState, facts: &Facts<'_>, mut verdic
     let (wrong, counts) = siblings::find_wrong_siblings(&case.history, state, facts, true);
     verdict.assumptions = vec![siblings::ASSUMPTION.to_owned()];
     verdict.violations = wrong.len() as u64;
-    verdict.count("lost", verdict.violations);
+    verdict.count(Figure::Lost, verdict.violations);
     for sibling in &wrong {
         verdict.found(sibling.kind, 1);
     }
@@ -185,7 +186,7 @@ fn check_keys(
     }
 
     verdict.count("keys_judged", checked);
-    verdict.count("lost", lost_writes);
+    verdict.count(Figure::Lost, lost_writes);
     verdict.count("superseded_by_concurrent", superseded);
     verdict.violations = lost_writes;
     if let Some((lost, observation)) = first_loss {

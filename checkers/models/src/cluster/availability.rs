@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use crate::checker::case::{Case, Phase};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -92,7 +93,7 @@ pub fn check(case: &Case, options: &CheckOptions, prevented: &[u64]) -> Verdict 
         let missing = bounds.operations_min.saturating_sub(share.total_count());
         if (((share.ok + missing) as f64) / ((share.total_count() + missing) as f64)) < minimum {
             violations.push(format!("The success rate in phase {name} is below the required {}.", percent(minimum)));
-            verdict.found("low-success", 1);
+            verdict.found(Kind::LowSuccess, 1);
         } else if is_small && (share.total_count() == 0 || share.share() < minimum) {
             undecided = Some(name);
         }
@@ -107,7 +108,7 @@ pub fn check(case: &Case, options: &CheckOptions, prevented: &[u64]) -> Verdict 
             checked += 1;
             if length > maximum.saturating_mul(1_000_000) {
                 violations.push(format!("The longest outage exceeds the limit of {maximum} ms."));
-                verdict.found("outage", 1);
+                verdict.found(Kind::Outage, 1);
             }
         }
     }

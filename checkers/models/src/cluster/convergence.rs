@@ -10,15 +10,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, node_number};
-use super::final_state::{
-    FinalKey, READ_DIFFERS, final_keys, final_reads_start, find_differing_read, find_lost_changes,
-};
+use super::final_state::{FinalKey, final_keys, final_reads_start, find_differing_read, find_lost_changes};
 use super::repairs::{Arrival, Repairs};
 use super::siblings::{self, siblings};
 use super::write_order::WriteOrder;
 use crate::checker::case::{Case, FinalEntry, FinalState};
 use crate::checker::semantics::Semantics;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -36,11 +35,11 @@ pub(crate) const CHECKER: Checker = Checker {
     order: TimeOrder::Needed,
     properties: Properties {
         timing: Timing::Deadline(&[
-            "final-read-differs",
-            "replicas-change",
-            "replicas-differ",
-            "lost-write",
-            "missing",
+            Kind::FinalReadDiffers,
+            Kind::ReplicasChange,
+            Kind::ReplicasDiffer,
+            Kind::LostWrite,
+            Kind::Missing,
         ]),
         counts: &[("keys_compared", "divergence"), ("keys_judged", "divergence")],
         ..Properties::DEFAULT
@@ -54,7 +53,7 @@ pub(crate) const CHECKER: Checker = Checker {
 const LISTED_KEYS_MAX: usize = 5;
 
 /// The kind, the explanation and the operations of a wrong value.
-type Wrong = (&'static str, Vec<String>, Vec<OpIndex>);
+type Wrong = (Kind, Vec<String>, Vec<OpIndex>);
 
 /// Checks the stored values of every key, and then whether the replicas converged in time.
 pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict {
@@ -107,7 +106,7 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
                 let agreed = key.entries.first().map(|entry| values(entry)).unwrap_or_default();
                 let history = key.history.filter(|history| !history.writes.is_empty())?;
                 let (read, sentence) = find_differing_read(history, reads_from?, &agreed, true, |_| false)?;
-                Some((READ_DIFFERS, vec![sentence], vec![read]))
+                Some((Kind::FinalReadDiffers, vec![sentence], vec![read]))
             }));
         }
     }
@@ -123,7 +122,7 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
 
     let violations = (wrong.len() + differing.len()) as u64;
     for (kind, ..) in &wrong {
-        verdict.found(kind, 1);
+        verdict.found(*kind, 1);
     }
     if let Some((_, explanation, operations)) = wrong.into_iter().next() {
         verdict.violations = violations;
@@ -197,7 +196,7 @@ fn find_impossible_tombstone(key: &FinalKey<'_>, facts: &Facts<'_>) -> Option<Wr
     stamps.all(|stamp| stamp.is_some_and(|stamp| stamp != tombstone.stamp)).then(|| {
         let sentence =
             format!("Key {}: {}, but no successful delete has its timestamp.", key.key, key.describe_holders());
-        ("failed-write-kept", vec![sentence], Vec::new())
+        (Kind::FailedWriteKept, vec![sentence], Vec::new())
     })
 }
 
@@ -244,7 +243,7 @@ fn check_agreement(
         None => {
             verdict.violations = violations.max(1);
             verdict.liveness = true;
-            verdict.found("not-equal", violations.max(1));
+            verdict.found(Kind::NotEqual, violations.max(1));
             verdict
                 .explanation
                 .push(format!("The replicas were not observed to converge within {}.", format_seconds(state.deadline)));
@@ -259,7 +258,7 @@ fn check_agreement(
         }
         Some(after) if !differing.is_empty() => {
             verdict.violations = violations;
-            verdict.found("equal-no-longer", violations);
+            verdict.found(Kind::EqualNoLonger, violations);
             let message =
                 format!("The replicas converged after {}, but they differ in the final state.", format_seconds(after));
             verdict.explanation.push(message);
@@ -324,7 +323,7 @@ fn describe_replicas(key: &FinalKey<'_>, state: &FinalState, facts: &Facts<'_>) 
 
 /// Finds a stored value that no successful write can explain. Returns the kind of violation and its
 /// explanation.
-fn find_impossible_value(key: &FinalKey<'_>) -> Option<(&'static str, Vec<String>)> {
+fn find_impossible_value(key: &FinalKey<'_>) -> Option<(Kind, Vec<String>)> {
     let registers = key.entries.iter().filter(|entry| entry.content.is_none() || siblings(entry).is_some());
     let mut stored = registers.flat_map(|entry| values(entry).into_iter().map(move |value| (entry, value)));
     stored.find_map(|(entry, stored_value)| {
@@ -338,9 +337,9 @@ fn find_impossible_value(key: &FinalKey<'_>) -> Option<(&'static str, Vec<String
                         "The only write of {stored_value}, by {} ({}), definitely failed.",
                         write.process, write.index
                     );
-                    ("failed-write-kept", failed)
+                    (Kind::FailedWriteKept, failed)
                 }
-                Origin::Unwritten => ("unwritten-value", format!("No client wrote {stored_value} to {}.", key.key)),
+                Origin::Unwritten => (Kind::UnwrittenValue, format!("No client wrote {stored_value} to {}.", key.key)),
             };
         Some((kind, vec![claim, reason]))
     })

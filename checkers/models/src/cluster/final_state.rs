@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::write_order::{Proof, Source, WriteOrder};
 use crate::checker::case::{Case, FinalEntry};
+use crate::verdict::kind::Kind;
 use hearsay_history::by_key::{Origin, RunKey};
 use hearsay_history::event::{Function, OpIndex, Operation, Outcome};
 use hearsay_history::siblings::values_read;
@@ -81,7 +82,7 @@ pub(crate) struct LostChange {
     /// A clause that describes the change, such as "Key x: process 1 wrote 7, acknowledged at ...".
     change_description: String,
     /// The kind of violation.
-    pub(crate) kind: &'static str,
+    pub(crate) kind: Kind,
     /// A clause that describes the loss, such as "the write was lost".
     loss: &'static str,
     /// Sentences that explain why the loss is definite.
@@ -152,9 +153,9 @@ fn describe_loss(change: &Operation, sources: &[Vec<Source<'_>>], order: &WriteO
     let Operation { key, process, index, .. } = change;
     let value = format_value(change.value);
     let (kind, loss, action, name) = if change.f == Function::Delete {
-        ("resurrection", "a deleted value reappeared", "deleted the key".to_owned(), "the delete".to_owned())
+        (Kind::Resurrection, "a deleted value reappeared", "deleted the key".to_owned(), "the delete".to_owned())
     } else {
-        ("lost-write", "the write was lost", format!("wrote {value}"), format!("the write of {value}"))
+        (Kind::LostWrite, "the write was lost", format!("wrote {value}"), format!("the write of {value}"))
     };
     let when = format_seconds(change.acknowledged().unwrap_or_default());
     let change_description = format!("Key {key}: {process} {action}, acknowledged at {when} ({index})");
@@ -178,9 +179,6 @@ fn describe_loss(change: &Operation, sources: &[Vec<Source<'_>>], order: &WriteO
     }
     LostChange { kind, change_description, loss, justification, operations }
 }
-
-/// The kind of violation for a final read that contradicts the replicas.
-pub const READ_DIFFERS: &str = "final-read-differs";
 
 /// Returns the start of the final reads, if the run completed them.
 pub(crate) fn final_reads_start(case: &Case) -> Option<u64> {

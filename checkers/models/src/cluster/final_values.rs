@@ -12,6 +12,7 @@ use crate::checker::read_results::is_read;
 use crate::checker::vocabulary::Vocabulary;
 use crate::checker::{Checker, Domain, per_key};
 use crate::registers::atomicity::linearizable;
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -109,7 +110,7 @@ fn check_key(operations: &[PairedOperation<'_>], real_time: bool, must_agree: bo
     for (value, read) in &results {
         let uses = &values[value];
         if let Some(last) = last.filter(|last| uses.sources.is_empty() || (real_time && !uses.may_outlast(last))) {
-            let kind = if stored(last) == Some(&Datum::Nil) { "resurrection" } else { "lost-write" };
+            let kind = if stored(last) == Some(&Datum::Nil) { Kind::Resurrection } else { Kind::LostWrite };
             let reason = "The change was acknowledged, and no concurrent or later change explains the final read.";
             return violation(verdict, kind, &[last, read], reason);
         }
@@ -118,7 +119,7 @@ fn check_key(operations: &[PairedOperation<'_>], real_time: bool, must_agree: bo
             && uses.has_failed_source
             && !matches!(value, Datum::Nil | Datum::Int(0))
         {
-            return violation(verdict, "failed-write-kept", &[read], "Every write of that value definitely failed.");
+            return violation(verdict, Kind::FailedWriteKept, &[read], "Every write of that value definitely failed.");
         }
     }
 
@@ -132,7 +133,12 @@ fn check_key(operations: &[PairedOperation<'_>], real_time: bool, must_agree: bo
             let reason = "The final reads differ, but an indeterminate change may have taken effect between them.";
             return verdict.unknown(Reason::Ambiguous, reason);
         };
-        return violation(Verdict { liveness: true, ..verdict }, "not-equal", &pair, "The replicas did not converge.");
+        return violation(
+            Verdict { liveness: true, ..verdict },
+            Kind::NotEqual,
+            &pair,
+            "The replicas did not converge.",
+        );
     }
 
     let reader = |read: &Operation<'_>| final_reads::node(read).cloned().ok_or_else(|| read.process().clone());
@@ -171,7 +177,7 @@ fn marked_reads<'r>(operations: &'r [PairedOperation<'r>]) -> Vec<Operation<'r>>
         .collect()
 }
 
-fn violation(mut verdict: Verdict, kind: &str, involved: &[Operation<'_>], reason: &str) -> Verdict {
+fn violation(mut verdict: Verdict, kind: Kind, involved: &[Operation<'_>], reason: &str) -> Verdict {
     for op in involved {
         let action = match (stored(op), final_reads::node(op)) {
             (Some(Datum::Nil), _) => "deleted the key".to_owned(),

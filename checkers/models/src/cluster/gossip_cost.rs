@@ -10,6 +10,7 @@
 
 use crate::checker::case::{Case, Gossip};
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::{CheckOptions, GossipBounds};
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -61,7 +62,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
 
     for (node, _) in counters.iter().filter(|(_, gossip)| gossip.flawed) {
         verdict.violations += 1;
-        verdict.found("flawed-tables", 1);
+        verdict.found(Kind::FlawedTables, 1);
         verdict
             .explanation
             .push(format!("{node} has inconsistent gossip state: its broadcast peers do not match its neighbors."));
@@ -79,7 +80,7 @@ fn check(case: &Case, options: &CheckOptions) -> Verdict {
         let cost_text = format!("{count} {description}, {share:.1} per 100 deliveries");
         if share > f64::from(percent) {
             verdict.violations += 1;
-            verdict.found(&format!("too-many-{name}"), 1);
+            verdict.found_named(&format!("too-many-{name}"), 1);
             verdict.explanation.push(format!("The nodes reported {cost_text}; the campaign's limit is {percent}."));
         } else {
             within_limits.push(format!("{cost_text} (limit {percent})"));

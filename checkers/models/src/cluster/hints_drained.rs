@@ -5,6 +5,7 @@
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -48,7 +49,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     verdict.count("hints_kept", stored);
 
     if verdict.violations > 0 {
-        verdict.found("hints-left", verdict.violations);
+        verdict.found(Kind::HintsLeft, verdict.violations);
         verdict.judgement = Judgement::Violated;
         return verdict;
     }

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{Facts, Outage, node_number};
+use crate::verdict::figure::Figure;
 use hearsay_history::event::{Function, Operation, Outcome, RunHistory};
 use hearsay_history::util::text::counted;
 
@@ -156,7 +157,7 @@ impl<'a> Repairs<'a> {
         if self.facts.outages.is_empty() {
             return String::new();
         }
-        evidence.insert("keys_repaired".to_owned(), self.keys.len() as f64);
+        evidence.insert(Figure::KeysRepaired.into(), self.keys.len() as f64);
         evidence.insert("keys_caught_up".to_owned(), self.caught_up_keys.len() as f64);
         evidence.insert("deletes_repaired".to_owned(), self.deleted_keys.len() as f64);
 

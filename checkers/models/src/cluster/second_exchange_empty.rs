@@ -8,6 +8,7 @@
 
 use crate::checker::case::Case;
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -61,7 +62,7 @@ fn check(case: &Case, _options: &CheckOptions) -> Verdict {
     verdict.count("ranges_compared", ranges);
 
     if verdict.violations > 0 {
-        verdict.found("second-exchange", verdict.violations);
+        verdict.found(Kind::SecondExchange, verdict.violations);
         verdict.judgement = Judgement::Violated;
         return verdict;
     }

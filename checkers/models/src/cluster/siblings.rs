@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::Facts;
 use crate::checker::case::{FinalEntry, FinalState};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use hearsay_history::event::{Function, OpIndex, Operation, Outcome, RunHistory};
 use hearsay_history::siblings::{parse, values_read};
@@ -31,7 +32,7 @@ pub(super) fn are_listed(state: &FinalState, options: &CheckOptions) -> bool {
 /// A sibling that is lost, or that is stored although it was replaced.
 pub(crate) struct WrongSibling<'h> {
     pub(crate) key: &'h str,
-    pub(crate) kind: &'static str,
+    pub(crate) kind: Kind,
     pub(crate) sentence: String,
     pub(crate) operations: Vec<OpIndex>,
 }
@@ -219,7 +220,7 @@ pub(crate) fn find_wrong_siblings<'h>(
                 );
                 wrong.push(WrongSibling {
                     key,
-                    kind: "resurrection",
+                    kind: Kind::Resurrection,
                     sentence,
                     operations: vec![later.index, read, index],
                 });
@@ -236,7 +237,7 @@ pub(crate) fn find_wrong_siblings<'h>(
                     "Key {key}: {process} wrote {value} ({index}), and the write was acknowledged. No client replaced or \
                      deleted that value, but no replica holds it."
                 );
-                wrong.push(WrongSibling { key, kind: "lost-sibling", sentence, operations: vec![index] });
+                wrong.push(WrongSibling { key, kind: Kind::LostSibling, sentence, operations: vec![index] });
             } else {
                 final_writes.insert(index);
             }

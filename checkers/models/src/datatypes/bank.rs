@@ -18,6 +18,7 @@ use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Conflict, Operations, Signature, Vocabulary, has_invocation};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, RefutedBy, TimeOrder, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::DataOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
@@ -126,7 +127,7 @@ fn has_no_unread_transfers(operations: &[PairedOperation<'_>]) -> bool {
 }
 
 /// The kinds of violation, in order of priority. `check_key` refers to them by index.
-const KINDS: [&str; 4] = ["unexpected-account", "missing-balance", "wrong-total", "negative-balance"];
+const KINDS: [Kind; 4] = [Kind::UnexpectedAccount, Kind::MissingBalance, Kind::WrongTotal, Kind::NegativeBalance];
 
 /// Accounts and their balances, sorted by account.
 pub(super) type Balances<'r> = Cow<'r, [(Datum, Datum)]>;
@@ -285,8 +286,8 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, options: 
 fn record_kinds(first: usize, counts: [u64; 4], verdict: &mut Verdict) {
     verdict.found(KINDS[first], counts[first]);
     for (kind, count) in KINDS.iter().zip(counts) {
-        if count > 0 && !verdict.kinds.iter().any(|known| known.kind == *kind) {
-            verdict.found(kind, count);
+        if count > 0 && !verdict.has(*kind) {
+            verdict.found(*kind, count);
         }
     }
 }

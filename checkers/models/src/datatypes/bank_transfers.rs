@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use super::bank::{self, account_name, number, parse_reads, parties};
 use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -171,7 +172,7 @@ fn check_bank(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdi
     verdict.count("transfers", checked);
 
     if verdict.violations > 0 {
-        verdict.found("wrong-balance", verdict.violations);
+        verdict.found(Kind::WrongBalance, verdict.violations);
         verdict.judgement = Judgement::Violated;
         return verdict;
     }

@@ -8,6 +8,7 @@
 use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -49,7 +50,7 @@ fn check_key(operations: &[PairedOperation<'_>], is_run: bool, mut verdict: Verd
     verdict.count("acknowledged", answered.len() as u64);
     verdict.violations = mismatched.len() as u64;
     if let Some(first) = mismatched.first() {
-        verdict.found("other-answer", mismatched.len() as u64);
+        verdict.found(Kind::OtherAnswer, mismatched.len() as u64);
         verdict.involve(first.index());
         let who = capitalized(&per_key::operation_label(first));
         return verdict

@@ -9,6 +9,7 @@ use crate::checker::context::Context;
 use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, RefutedBy, TimeOrder, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -56,7 +57,7 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdic
     verdict.violations = given_twice as u64;
 
     if let Some((id, others)) = again.first_key_value() {
-        verdict.found("duplicated", given_twice as u64);
+        verdict.found(Kind::Duplicated, given_twice as u64);
         for operation in [first[id], others[0]] {
             verdict.involve(operation.index());
             verdict.explanation.push(format!("{} received {id}.", capitalized(&per_key::operation_label(operation))));

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::read_results::is_read;
 use crate::datatypes::bank::{account_name, balances, number};
+use crate::verdict::kind::Kind;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
@@ -63,7 +64,7 @@ pub(super) fn find_losses(operations: &[PairedOperation<'_>], final_reads: &[&Pa
             reads.values().filter_map(|read| Some((read, Ledger::of(transfers, read)?.contradiction(read)?))).collect();
         let is_recoverable = wrong.len() < reads.len();
         let (read, explanation) = wrong.into_iter().next()?;
-        Some(Loss { kind: "wrong-balance", count: 1, is_recoverable, explanation, operations: vec![read.index()] })
+        Some(Loss { kind: Kind::WrongBalance, count: 1, is_recoverable, explanation, operations: vec![read.index()] })
     });
     losses.collect()
 }

@@ -11,6 +11,7 @@ mod transactions;
 
 use crate::checker::case::Case;
 use crate::checker::per_key::operation_label;
+use crate::verdict::kind::Kind;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::event::OpIndex;
 use hearsay_history::operation::PairedOperation;
@@ -20,7 +21,7 @@ const FINAL_READS: &str = "final-reads";
 
 /// The disagreement between the final reads of one key and its acknowledged writes.
 struct Loss {
-    kind: &'static str,
+    kind: Kind,
     /// The number of violations on the key.
     count: u64,
     /// Whether some node has the data, so that the others could still receive it.
@@ -30,7 +31,7 @@ struct Loss {
 }
 
 /// The kinds of violation that [`lost_writes`] reports.
-pub const LOSS_KINDS: [&str; 2] = ["lost", "wrong-balance"];
+pub const LOSS_KINDS: [Kind; 2] = [Kind::Lost, Kind::WrongBalance];
 
 /// Returns a violated verdict if the final reads of a run lack acknowledged transactions, log messages
 /// or watched writes (kind `lost`), or transfers (kind `wrong-balance`). The violation is one of

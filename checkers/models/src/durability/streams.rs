@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::per_key::operation_label;
 use crate::datatypes::key_value::watch::{events, is_watch};
+use crate::verdict::kind::Kind;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
@@ -59,7 +60,7 @@ pub(super) fn find_lost_messages(operations: &[PairedOperation<'_>], from: u64) 
         let Some((poll, _)) = lacking.first() else { continue };
 
         let loss = losses.entry(key).or_insert_with(|| Loss {
-            kind: "lost",
+            kind: Kind::Lost,
             count: 0,
             is_recoverable: true,
             explanation: vec![
@@ -106,7 +107,7 @@ pub(super) fn find_lost_events(operations: &[PairedOperation<'_>], final_reads: 
         let watch = empty.first()?;
         let writer = capitalized(&operation_label(write));
         Some(Loss {
-            kind: "lost",
+            kind: Kind::Lost,
             count: 1,
             is_recoverable: empty.len() < by_node.len(),
             explanation: vec![

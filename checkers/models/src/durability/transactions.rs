@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Loss, final_read_label, is_acknowledged_before};
 use crate::checker::per_key::{abbreviated_list, operation_label};
+use crate::verdict::kind::Kind;
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::datum::Datum;
@@ -93,7 +94,7 @@ impl<'a> Key<'a> {
         let who = capitalized(&operation_label(append));
         let all = abbreviated_list(lost.keys().map(|at| self.appends[*at].1));
         Some(Loss {
-            kind: "lost",
+            kind: Kind::Lost,
             count: lost.len() as u64,
             is_recoverable: reads.len() < self.final_reads.len(),
             explanation: vec![
@@ -113,7 +114,7 @@ impl<'a> Key<'a> {
         let who = capitalized(&operation_label(write));
         let origin = if value.is_nil() { "the initial value" } else { "which that transaction had overwritten" };
         Some(Loss {
-            kind: "lost",
+            kind: Kind::Lost,
             count: 1,
             is_recoverable: outdated.len() < self.final_reads.len(),
             explanation: vec![

@@ -16,6 +16,7 @@ use super::state::{NodeState, State};
 use super::update::{Item, Node};
 use super::{BROADCAST, CONVERGENCE};
 use crate::verdict::Verdict;
+use crate::verdict::kind::Kind;
 use hearsay_history::event::Outcome;
 use hearsay_history::util::text::counted;
 
@@ -117,7 +118,7 @@ fn find_created(state: &State, publishes: &Publishes<'_>, findings: &mut Finding
                 Some(publish) if publish.invoked > time => "before it was published",
                 Some(_) => continue,
             };
-            findings.add("created", publish.map(|publish| publish.index), || {
+            findings.add(Kind::Created, publish.map(|publish| publish.index), || {
                 format!("At {}, {node} had delivered message {message}, {problem}.", seconds(time))
             });
         }
@@ -133,7 +134,7 @@ fn delivery(state: &State, changes: &Changes) -> Conclusion {
         for item in &node_state.repeated {
             let Item::Number(message) = item else { continue };
             let index = publishes.get(message).map(|publish| publish.index);
-            conclusion.definite.add("duplicate", index, || format!("{node} delivered message {message} twice."));
+            conclusion.definite.add(Kind::Duplicate, index, || format!("{node} delivered message {message} twice."));
         }
     }
 
@@ -154,7 +155,7 @@ fn delivery(state: &State, changes: &Changes) -> Conclusion {
         required += usize::from(owing.len() > 1);
         for process in owing.iter().filter(|process| process.delivered_at(message).is_none()) {
             missing += 1;
-            conclusion.pending.add("missing", Some(publish.index), || {
+            conclusion.pending.add(Kind::Missing, Some(publish.index), || {
                 format!(
                     "{} never delivered message {message}, which was published through {} at {} ({}), although \
                      {witness} {reason}. No node involved restarted afterward.",
@@ -203,7 +204,7 @@ fn convergence(state: &State, changes: &Changes) -> Conclusion {
 
         messages.insert(message);
         for (node, _) in state.members().filter(|(_, node)| !node.has(message)) {
-            conclusion.pending.add("missing", Some(publish.index), || {
+            conclusion.pending.add(Kind::Missing, Some(publish.index), || {
                 format!(
                     "{node} lacks message {message}, which was published through {} at {} ({}), although {witness} {}.",
                     publish.node,

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 pub(crate) use hearsay_support::durations::seconds;
 
-use super::CORRUPT_KIND;
 use super::changes::Changes;
 use super::state::State;
-use crate::cluster::final_state::READ_DIFFERS;
+use crate::verdict::figure::Figure;
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, KindCount, Verdict};
 use hearsay_history::event::OpIndex;
@@ -16,7 +16,7 @@ use hearsay_history::event::OpIndex;
 /// The violations of one kind, with the explanation of the first.
 #[derive(Debug)]
 pub(crate) struct Finding {
-    kind: &'static str,
+    kind: Kind,
     count: u64,
     sentence: String,
     operation: Option<OpIndex>,
@@ -28,7 +28,7 @@ pub(crate) struct Findings(Vec<Finding>);
 
 impl Findings {
     /// Counts a violation. Only the first of each kind is explained.
-    pub(crate) fn add(&mut self, kind: &'static str, operation: Option<OpIndex>, sentence: impl FnOnce() -> String) {
+    pub(crate) fn add(&mut self, kind: Kind, operation: Option<OpIndex>, sentence: impl FnOnce() -> String) {
         match self.0.iter_mut().find(|finding| finding.kind == kind) {
             Some(finding) => finding.count += 1,
             None => self.0.push(Finding { kind, count: 1, sentence: sentence(), operation }),
@@ -41,8 +41,15 @@ impl Findings {
 }
 
 /// The kinds of violation that a slow system can cause.
-const LIVENESS_KINDS: [&str; 7] =
-    [READ_DIFFERS, "missing", "replicas-differ", "replicas-change", "missing-member", "former-member", "undetected"];
+const LIVENESS_KINDS: [Kind; 7] = [
+    Kind::FinalReadDiffers,
+    Kind::Missing,
+    Kind::ReplicasDiffer,
+    Kind::ReplicasChange,
+    Kind::MissingMember,
+    Kind::FormerMember,
+    Kind::Undetected,
+];
 
 /// The results of a checker, before they are weighed against missing answers.
 #[derive(Debug, Default)]
@@ -85,11 +92,12 @@ impl Conclusion {
     /// Returns the verdict.
     pub(crate) fn verdict(mut self, checker: &str, state: &State) -> Verdict {
         let polls: u64 = state.polled.values().map(|node| node.answers).sum();
-        self.evidence.insert("polls".to_owned(), polls as f64);
+        self.evidence.insert(Figure::Polls.into(), polls as f64);
         let mut verdict = Verdict { judgement: Judgement::Holds, evidence: self.evidence, ..Verdict::new(checker) };
 
         if let (Some((node, _)), Some(value)) = (&state.invalid, &state.corrupt) {
-            self.definite.add(CORRUPT_KIND, None, || format!("{node} answered a poll with a corrupt value: {value}."));
+            self.definite
+                .add(Kind::CorruptReply, None, || format!("{node} answered a poll with a corrupt value: {value}."));
         }
 
         let mut findings = self.definite.0;
@@ -110,11 +118,11 @@ impl Conclusion {
         verdict.operations.extend(findings[0].operation);
         for Finding { kind, count, sentence, .. } in findings {
             verdict.violations += count;
-            verdict.kinds.push(KindCount { kind: kind.to_owned(), count });
+            verdict.kinds.push(KindCount { kind: kind.name().to_owned(), count });
             verdict.explanation.push(sentence);
         }
         // More time cannot undo a loss, or an agreement that did not last.
-        let may_be_slow = is_overdue && verdict.liveness && verdict.kinds.iter().all(|it| it.kind != "replicas-change");
+        let may_be_slow = is_overdue && verdict.liveness && !verdict.has(Kind::ReplicasChange);
         if let Some(waited) = state.waited.filter(|waited| may_be_slow && *waited >= state.setup.converge_within) {
             verdict.explanation.push(format!(
                 "The last poll began {} after the workload ended. If the system needs more time, raise \

@@ -14,6 +14,7 @@ use super::state::{Contents, NodeState, State};
 use super::update::{Item, Node, Update};
 use crate::checker::case::Case;
 use crate::cluster::facts::node_number;
+use crate::verdict::kind::Kind;
 use hearsay_history::util::text::counted;
 
 /// The shortest time for which a view must be wrong to count as a relapse, in nanoseconds.
@@ -64,12 +65,12 @@ impl Difference {
     }
 
     /// Returns the kind of violation that the difference is if it lasts.
-    pub fn kind(&self, state: &State) -> &'static str {
+    pub fn kind(&self, state: &State) -> Kind {
         match self {
-            Difference::Values(_) | Difference::Element(..) | Difference::Message(_) => "replicas-differ",
-            Difference::Copies(_) => "lost-replica",
-            Difference::View(_, peer) if state.faults.outside.contains(peer) => "former-member",
-            Difference::View(..) => "missing-member",
+            Difference::Values(_) | Difference::Element(..) | Difference::Message(_) => Kind::ReplicasDiffer,
+            Difference::Copies(_) => Kind::LostReplica,
+            Difference::View(_, peer) if state.faults.outside.contains(peer) => Kind::FormerMember,
+            Difference::View(..) => Kind::MissingMember,
         }
     }
 

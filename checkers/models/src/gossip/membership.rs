@@ -12,6 +12,7 @@ use super::state::{NodeState, Setup, State};
 use super::update::{Item, Node, Update};
 use super::{MEMBERSHIP, NS_PER_MS};
 use crate::verdict::Verdict;
+use crate::verdict::kind::Kind;
 
 /// A suspicion is false only if the two nodes have been up and connected for this long. A detector
 /// may report a real failure shortly after it has ended.
@@ -57,13 +58,13 @@ fn wrong_views(state: &State) -> Findings {
     for (node, view) in state.members() {
         for peer in misjudged(state, node, view) {
             match lists(view, peer) {
-                true if state.faults.lost.contains(&peer) => findings.add("former-member", None, || {
+                true if state.faults.lost.contains(&peer) => findings.add(Kind::FormerMember, None, || {
                     format!("The view of {node} still contains {peer}, which has failed permanently.")
                 }),
-                true => findings.add("former-member", None, || {
+                true => findings.add(Kind::FormerMember, None, || {
                     format!("The view of {node} still contains {peer}, which is not a member of the cluster.")
                 }),
-                false => findings.add("missing-member", None, || {
+                false => findings.add(Kind::MissingMember, None, || {
                     format!("The view of {node} lacks {peer}, although both nodes are up and no fault is active.")
                 }),
             }
@@ -266,7 +267,7 @@ impl Measurement {
             if !unnoticed.is_overdue && self.state.usable(since, asked) >= limit {
                 unnoticed.is_overdue = true;
                 self.overdue_since.get_or_insert(since);
-                self.overdue.add("undetected", None, || {
+                self.overdue.add(Kind::Undetected, None, || {
                     format!(
                         "{peer} was down, paused or cut off from {node} from {} on, but was still in its view {} \
                          later. `detect_within` allows {}.",

@@ -32,8 +32,6 @@ pub use crate::cluster::facts::{Facts, Outage};
 pub const BROADCAST: &str = "broadcast";
 /// The name of the model in which all nodes end with the same state.
 pub const CONVERGENCE: &str = "convergence";
-/// The kind of violation for a successful reply that a client cannot parse.
-pub const CORRUPT_KIND: &str = "corrupt-reply";
 const MEMBERSHIP: &str = "membership";
 
 #[cfg(test)]

@@ -14,10 +14,11 @@ use super::update::{Item, Node};
 use crate::checker::case::{FinalEntry, FinalState};
 use crate::checker::semantics::{ClockFault, Semantics};
 use crate::cluster::facts::{Facts, Outage};
-use crate::cluster::final_state::{READ_DIFFERS, find_differing_read, find_lost_changes, format_values};
+use crate::cluster::final_state::{find_differing_read, find_lost_changes, format_values};
 use crate::cluster::repairs::{Arrival, Repairs};
 use crate::cluster::siblings::{self, SiblingCounts, WrongSibling, find_wrong_siblings};
 use crate::cluster::write_order::WriteOrder;
+use crate::verdict::kind::Kind;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::by_key::{Origin, RunKey, run_keys};
 use hearsay_history::event::{OpIndex, Operation, Outcome};
@@ -72,7 +73,7 @@ impl Unwritten<'_> {
             Some(_) => "although the write of that value failed",
             None => "which no client wrote to that key",
         };
-        conclusion.definite.add("unwritten-value", failed_write, || {
+        conclusion.definite.add(Kind::UnwrittenValue, failed_write, || {
             format!("At {}, the replica of {key} on {node} had the value {value}, {problem}.", seconds(time))
         });
     }
@@ -102,7 +103,7 @@ fn check_stable(state: &State, key: &str, conclusion: &mut Conclusion) {
     let mut latest = state.members().filter_map(|(node, known)| Some((node, known.timelines.of(key).last()?)));
     if let Some((node, step)) = latest.find(|(_, step)| step.seen > deadline && step.is_continuous) {
         let [old, new] = [&step.old, &step.new].map(|values| format_values(values.as_deref().unwrap_or_default()));
-        conclusion.pending.add("replicas-change", None, || {
+        conclusion.pending.add(Kind::ReplicasChange, None, || {
             format!(
                 "The agreement did not last: at {}, {key} on {node} changed from {old} to {new}.",
                 seconds(step.seen)
@@ -154,7 +155,7 @@ fn check_agreed(
         Some(wrong) => {
             if let Some(WrongSibling { kind, sentence, operations, .. }) = wrong.get(&key.key) {
                 let sentence = || format!("{sentence} The replicas agreed on {}.", format_values(agreed));
-                conclusion.pending.add(kind, operations.first().copied(), sentence);
+                conclusion.pending.add(*kind, operations.first().copied(), sentence);
             }
         }
         None => check_order(comparison, key, replicas, conclusion),
@@ -165,7 +166,7 @@ fn check_agreed(
     if let Some((read, sentence)) =
         changes.final_reads.and_then(|from| find_differing_read(key, from, agreed, lists_siblings, was_stored))
     {
-        conclusion.pending.add(READ_DIFFERS, Some(read), || sentence);
+        conclusion.pending.add(Kind::FinalReadDiffers, Some(read), || sentence);
     }
 }
 
@@ -187,7 +188,7 @@ fn check_order(
         [&stored[..]].into_iter().chain(returned).flat_map(|stored| find_lost_changes(key, stored, &order).lost);
     if let Some(lost) = losses.next() {
         let sentence = || lost.explain_stored(&describe(replicas)).join(" ");
-        conclusion.pending.add("lost-write", lost.operations.first().copied(), sentence);
+        conclusion.pending.add(Kind::LostWrite, lost.operations.first().copied(), sentence);
     }
 }
 
@@ -242,7 +243,7 @@ fn compare_key(
 ) {
     check_stable(comparison.state, history.key, conclusion);
     if differ(replicas) {
-        conclusion.pending.add("replicas-differ", last_acknowledged_write(history).map(|write| write.index), || {
+        conclusion.pending.add(Kind::ReplicasDiffer, last_acknowledged_write(history).map(|write| write.index), || {
             format!("The replicas of {} did not converge: {}.", history.key, describe(replicas))
         });
     } else {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::verdict::kind::Kind;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::event::{Function, Outcome, RunHistory};
 use hearsay_history::versions::ReportedVersions;
@@ -28,7 +29,7 @@ pub(crate) fn check(history: &RunHistory, versions: &ReportedVersions, mut verdi
     let Some((read, delete)) = found.next() else { return verdict };
 
     verdict.violations = 1 + found.count() as u64;
-    verdict.found("failed-write-read", verdict.violations);
+    verdict.found(Kind::FailedWriteRead, verdict.violations);
     verdict.operations = vec![delete.index, read.index];
     verdict.explanation = Vec::new();
     let sentence = format!(

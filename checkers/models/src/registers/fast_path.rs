@@ -16,6 +16,7 @@
 use super::reads_from::{Graph, INITIAL, Node, UNKNOWN};
 use super::zones::zones_by_key;
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
+use crate::verdict::figure::Figure;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::event::Outcome;
 use hearsay_history::registers::{Clock, OPEN, Registers};
@@ -92,7 +93,7 @@ pub fn holding_verdict(mut verdict: Verdict, counts: &Counts) -> Verdict {
     let Counts { keys, reads, changes, possibly_stale } = *counts;
     verdict.count("keys_judged", keys);
     verdict.count("operations_judged", reads + changes);
-    verdict.count("reads_judged", reads);
+    verdict.count(Figure::ReadsJudged, reads);
     verdict.count("reads_possibly_stale", possibly_stale);
     for name in ["reads_possibly_stale_near_faults", "reads_near_faults", "reads_stale", "reads_impossible"] {
         verdict.count(name, 0);

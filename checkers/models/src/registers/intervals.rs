@@ -9,6 +9,8 @@
 //! To test the second condition, take the writes that completed before the read started, and find
 //! the one that started last. Every write that completed before that start is overwritten.
 
+use crate::verdict::figure::Figure;
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -163,14 +165,15 @@ pub(crate) fn check_intervals(
     }
 
     verdict.count("operations_judged", registers.ops.iter().filter(|op| op.is_read() || op.is_change()).count() as u64);
-    verdict.count("reads_judged", checked);
+    verdict.count(Figure::ReadsJudged, checked);
     verdict.count("reads_possibly_stale", possibly_stale);
     verdict.count("reads_stale", stale);
     verdict.count("reads_impossible", thin_air);
 
     if let Some((read, returned, missed)) = first_violation {
-        let first = if returned.is_some() || read.absent { ("stale-read", stale) } else { ("thin-air", thin_air) };
-        let second = if first.0 == "stale-read" { ("thin-air", thin_air) } else { ("stale-read", stale) };
+        let first =
+            if returned.is_some() || read.absent { (Kind::StaleRead, stale) } else { (Kind::ThinAir, thin_air) };
+        let second = if first.0 == Kind::StaleRead { (Kind::ThinAir, thin_air) } else { (Kind::StaleRead, stale) };
         for (kind, count) in [first, second].into_iter().filter(|(_, count)| *count > 0) {
             verdict.found(kind, count);
         }

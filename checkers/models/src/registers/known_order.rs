@@ -12,6 +12,7 @@ use super::visibility::cycles::{EdgeGraph, EdgeKind, Overwrite};
 use super::visibility::vector_clocks::{ByKey, Clocks, SessionEdges, SessionOrder, topological_order};
 use crate::checker::guarantee::Guarantee;
 use crate::checker::semantics::Semantics;
+use crate::verdict::kind::Kind;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::event::Function;
 use hearsay_history::registers::{OPEN, Registers};
@@ -362,7 +363,7 @@ impl<'h> KnownOrder<'h> {
             }
         }
         verdict.violations = 1;
-        verdict.found("contradiction", 1);
+        verdict.found(Kind::Contradiction, 1);
         verdict.because(Judgement::Violated, "Together with the order of the sessions, these versions form a cycle.")
     }
 
@@ -370,7 +371,8 @@ impl<'h> KnownOrder<'h> {
     pub(crate) fn report(&self, inversions: &[Inversion], mut verdict: Verdict) -> Verdict {
         let Some(&Inversion { seen, later }) = inversions.first() else { return verdict };
         for inversion in inversions {
-            verdict.found(if self.graph.op(inversion.later).is_read() { "stale-read" } else { "contradiction" }, 1);
+            verdict
+                .found(if self.graph.op(inversion.later).is_read() { Kind::StaleRead } else { Kind::Contradiction }, 1);
         }
         verdict.violations = inversions.len() as u64;
         if let Some(stale) = verdict.evidence.get_mut("reads_stale") {

@@ -12,6 +12,8 @@
 
 use std::convert::Infallible;
 
+use crate::verdict::figure::Figure;
+use crate::verdict::kind::Kind;
 use hearsay_support::parallel;
 
 use super::counterexample::{Borrowed, Core, Why, core};
@@ -139,7 +141,7 @@ pub(crate) fn check_two_atomic(
     let describe = |number| describe_register_op(registers, number);
     let mut verdict = Verdict::new(checker);
     verdict.assume_one_clock(options);
-    check_objects(&objects, &describe, verdict, options, "not-2-atomic", before, |object| match &object.calls {
+    check_objects(&objects, &describe, verdict, options, Kind::NotTwoAtomic, before, |object| match &object.calls {
         Calls::Register { calls, tied_calls, .. } => {
             let outcome = check_register_two_atomic(calls, tied_calls.as_ref(), &options.budget);
             (outcome, count_observations(&CasRegister, calls), None)
@@ -284,7 +286,7 @@ fn conclude_linearizability(reports: Vec<KeyReport>, describe: Describe<'_>, mut
         }
     }
 
-    let mut verdict = conclude(&objects, describe, results, verdict, "not-linearizable", held);
+    let mut verdict = conclude(&objects, describe, results, verdict, Kind::NotLinearizable, held);
     for (name, count) in ["keys_by_version", "keys_by_time", "keys_by_search"].into_iter().zip(method_counts) {
         verdict.count(name, count);
     }
@@ -359,7 +361,7 @@ pub(crate) fn check_objects<C: Sync>(
     describe: Describe<'_>,
     verdict: Verdict,
     options: &CheckOptions,
-    kind: &str,
+    kind: Kind,
     before: PriorCounts,
     check: impl Fn(&Object<C>) -> ObjectReport + Sync,
 ) -> Verdict {
@@ -372,7 +374,7 @@ fn conclude<C>(
     describe: Describe<'_>,
     results: Vec<ObjectReport>,
     mut verdict: Verdict,
-    kind: &str,
+    kind: Kind,
     before: PriorCounts,
 ) -> Verdict {
     let PriorCounts { mut keys, mut operations, mut observations } = before;
@@ -406,7 +408,7 @@ fn conclude<C>(
 
     verdict.count("keys_judged", keys);
     verdict.count("operations_judged", operations);
-    verdict.count("reads_judged", observations);
+    verdict.count(Figure::ReadsJudged, observations);
     if !parts.is_empty() {
         parts.sort_by_key(|(size, _)| *size);
         let others = Verdict { judgement: Judgement::Holds, ..verdict };
@@ -559,7 +561,7 @@ fn explain_timing_violation(
         return ObjectResult::Violated { failed, core: minimized };
     }
     let why = Why {
-        kind: "not-linearizable",
+        kind: Kind::NotLinearizable,
         sentence: "These operations involve two writes. Each write took effect before the last operation on the other \
              write started, so neither write can be the older one."
             .to_owned(),

@@ -15,6 +15,8 @@ use super::objects::{Cited, Object, brief, version};
 use super::specs::conditional::{ConditionalCall, ConditionalRegister, NIL, State};
 use crate::checker::per_key::has_nothing_to_judge;
 use crate::verdict::budget::Budget;
+use crate::verdict::figure::Figure;
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
@@ -68,7 +70,7 @@ pub(crate) fn confirm(mut verdict: Verdict, history: &History<'_>, order: Order,
         let result = linearized.filter(|result| order == Order::RealTime || *result == ObjectResult::Holds);
         (result.unwrap_or_else(|| register.check_sessions(&budget)), register.observations(), None)
     };
-    let kind = if order == Order::RealTime { "not-linearizable" } else { "not-sequential" };
+    let kind = if order == Order::RealTime { Kind::NotLinearizable } else { Kind::NotSequential };
     let begun = Verdict { assumptions: verdict.assumptions.clone(), ..Verdict::new(&verdict.checker) };
     let describe = |number| describe(&history.operation(number));
     let found = check_objects(&registers, &describe, begun, options, kind, PriorCounts::default(), check);
@@ -81,7 +83,10 @@ pub(crate) fn confirm(mut verdict: Verdict, history: &History<'_>, order: Order,
         verdict = found;
     }
     let calls = registers.iter().flat_map(|object| &object.calls.calls);
-    verdict.count("refusals_judged", calls.filter(|it| matches!(it.call, ConditionalCall::Refused(_))).count() as u64);
+    verdict.count(
+        Figure::RefusalsJudged,
+        calls.filter(|it| matches!(it.call, ConditionalCall::Refused(_))).count() as u64,
+    );
     verdict
 }
 
@@ -89,7 +94,7 @@ impl Register {
     fn check(&self, budget: &Budget) -> ObjectResult {
         if let Some([first, failed]) = self.lost_update() {
             let sentence = "Only one write can replace a version.".to_owned();
-            let why = Some(Why { kind: "lost-update", sentence });
+            let why = Some(Why { kind: Kind::LostUpdate, sentence });
             return ObjectResult::Violated {
                 failed,
                 core: Core { needed: vec![first, failed], why, ..Core::default() },
@@ -150,7 +155,7 @@ impl Register {
         }
 
         let sentence = "No order that respects the sessions explains this result and those before it.".to_owned();
-        let why = Some(Why { kind: "not-sequential", sentence });
+        let why = Some(Why { kind: Kind::NotSequential, sentence });
         ObjectResult::Violated { failed: stuck, core: Core { needed: vec![stuck], why, ..Core::default() } }
     }
 

@@ -18,6 +18,7 @@ use std::marker::PhantomData;
 
 use super::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
 use crate::verdict::budget::Budget;
+use crate::verdict::kind::Kind;
 
 /// The maximum number of searches for one counterexample.
 const RUNS_MAX: usize = 300;
@@ -45,7 +46,7 @@ pub(crate) struct Core {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Why {
     /// The kind of violation, such as `lost-append`.
-    pub(crate) kind: &'static str,
+    pub(crate) kind: Kind,
     /// The sentence, which is printed after the list of operations.
     pub(crate) sentence: String,
 }

@@ -17,6 +17,7 @@ use super::specs::append::AppendModel;
 use super::specs::register::{CasRegister, RegisterCall};
 use crate::verdict::Verdict;
 use crate::verdict::budget::{Budget, step_limit_reached, time_limit_reached};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 use hearsay_history::History;
@@ -24,7 +25,7 @@ use hearsay_history::empty_reads::INITIAL_ZERO_ASSUMPTION;
 use hearsay_history::event::ProcessId;
 
 /// The kind of violation.
-const KIND: &str = "not-sequential";
+const KIND: Kind = Kind::NotSequential;
 /// Keys are searched in parallel, so each gets this fraction of the memory. The fraction is
 /// fixed, because the verdict must not depend on the number of threads.
 const BUDGET_SHARES: u64 = 8;

@@ -9,6 +9,7 @@ use crate::cluster::final_values;
 use crate::datatypes::counters::counter;
 use crate::transactions::level::Level;
 use crate::verdict::Verdict;
+use crate::verdict::figure::Figure;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use hearsay_history::util::text::listed;
@@ -55,7 +56,7 @@ fn suggestion(
 ) -> Option<String> {
     let is_misfit = match verdict.reason()? {
         Reason::NotApplicable | Reason::OtherValues | Reason::Malformed => true,
-        Reason::Ambiguous if verdict.evidence.contains_key("operations_not_understood") => true,
+        Reason::Ambiguous if verdict.figure(Figure::OperationsNotUnderstood).is_some() => true,
         Reason::NotObserved | Reason::TooLittle
             if matches!(checker.domain, Domain::Run) && checker.name != "availability" =>
         {

@@ -9,6 +9,7 @@ use super::preparation::PreparedCase;
 use super::registry::find;
 use crate::checker::Domain;
 use crate::checker::case::Case;
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -72,7 +73,7 @@ impl DefaultModels {
     pub fn decides(additional: &Verdict, required: &[Verdict]) -> bool {
         // `set-full` is Maelstrom's own checker, and it allows stale reads.
         let is_loss = additional.checker == "set-full"
-            && additional.kinds.iter().any(|found| found.kind == "lost")
+            && additional.has(Kind::Lost)
             && required.iter().all(|verdict| verdict.judgement == Judgement::Holds);
         additional.judgement == Judgement::Violated && (is_loss || additional.checker == EVENTUAL)
     }

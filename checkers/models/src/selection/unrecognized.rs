@@ -13,6 +13,7 @@ use super::registry::checkers;
 use super::vocabularies;
 use crate::checker::vocabulary::{Mismatch, Problem, Vocabulary};
 use crate::checker::{Checker, Domain, RefutedBy};
+use crate::verdict::figure::Figure;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -92,7 +93,7 @@ pub(crate) fn account_for_mismatches(
     let why = if fits_nothing { Reason::NotApplicable } else { Reason::Ambiguous };
     let mut unknown = Verdict::new(&verdict.checker)
         .unknown(why, format!("{} does not fit: {reason}.{all}{help}", capitalized(&place)));
-    unknown.count("operations_not_understood", unchecked.len() as u64);
+    unknown.count(Figure::OperationsNotUnderstood, unchecked.len() as u64);
     if is_violated {
         unknown.explanation.push("The remaining operations alone would violate the model:".to_owned());
         unknown.explanation.extend(verdict.explanation);

@@ -123,7 +123,7 @@ fn check(level: Level, history: &History<'_>, options: &CheckOptions) -> Verdict
     }
 
     verdict.violations = finding.count;
-    verdict.found(&finding.anomaly.to_string(), finding.count);
+    verdict.found_named(&finding.anomaly.to_string(), finding.count);
     for operation in &finding.operations {
         verdict.involve(*operation);
     }

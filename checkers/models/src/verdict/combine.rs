@@ -27,7 +27,7 @@ impl Verdict {
         for mut part in parts {
             combined.violations += part.violations;
             for found in part.kinds {
-                combined.found(&found.kind, found.count);
+                combined.found_named(&found.kind, found.count);
             }
             for assumption in part.assumptions {
                 combined.assume(assumption);
@@ -62,7 +62,7 @@ mod tests {
 
     fn violated(kind: &str, liveness: bool) -> Verdict {
         let mut verdict = Verdict { violations: 1, liveness, ..Verdict::new("m") };
-        verdict.found(kind, 1);
+        verdict.found_named(kind, 1);
         verdict.because(Judgement::Violated, kind)
     }
 

@@ -5,6 +5,8 @@ pub(crate) mod anomaly;
 pub mod budget;
 pub mod combine;
 pub mod edge;
+pub mod figure;
+pub mod kind;
 pub mod observer;
 pub mod options;
 pub mod reason;
@@ -15,7 +17,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use figure::Figure;
 use hearsay_history::event::OpIndex;
+use kind::Kind;
 use options::CheckOptions;
 use reason::{Inconclusive, Reason};
 
@@ -48,6 +52,18 @@ pub struct KindCount {
     pub kind: String,
     /// Violations of this kind.
     pub count: u64,
+}
+
+impl KindCount {
+    /// Returns the kind, unless it is an anomaly of transactions or its name comes from the user.
+    pub fn known(&self) -> Option<Kind> {
+        Kind::find(&self.kind)
+    }
+
+    /// Whether these are violations of `kind`.
+    pub fn is(&self, kind: Kind) -> bool {
+        self.kind == kind.name()
+    }
 }
 
 /// The result of a check, with its explanation and evidence.
@@ -107,7 +123,22 @@ impl Verdict {
     }
 
     /// Counts violations of a kind. The explained kind must be counted first.
-    pub fn found(&mut self, kind: &str, count: u64) {
+    pub fn found(&mut self, kind: Kind, count: u64) {
+        self.found_named(kind.name(), count);
+    }
+
+    /// Whether there is a violation of this kind.
+    pub fn has(&self, kind: Kind) -> bool {
+        self.kinds.iter().any(|found| found.is(kind))
+    }
+
+    /// Returns a figure of the evidence, if the model recorded it.
+    pub fn figure(&self, figure: Figure) -> Option<f64> {
+        self.evidence.get(figure.name()).copied()
+    }
+
+    /// Like [`Verdict::found`], for a kind that has only a name.
+    pub fn found_named(&mut self, kind: &str, count: u64) {
         match self.kinds.iter_mut().find(|entry| entry.kind == kind) {
             Some(entry) => entry.count += count,
             None => self.kinds.push(KindCount { kind: kind.to_owned(), count }),

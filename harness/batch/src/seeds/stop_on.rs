@@ -1,7 +1,7 @@
 //! Detects a misspelled argument of `--stop-on`, which would never match, so the runs would not stop.
 
 use hearsay_checkers::transactions::Anomaly;
-use hearsay_checkers::{checkers, nearest};
+use hearsay_checkers::{Kind, checkers, nearest};
 use hearsay_workloads::{ASSERTIONS, COMMAND, LIMITS, RESTARTS};
 
 use super::findings::problem_names;
@@ -21,30 +21,15 @@ const OTHER_CHECKERS: [&str; 11] = [
     "steps",
 ];
 
-/// The kinds of violation other than the anomalies of transactions.
-const KINDS: &str = "G2 acquired-twice append-order asymmetric causal-reverse contradiction corrupt-reply created \
-    cyclic-causal-order disagreement disconnected duplicate duplicated ended-by-itself equal-no-longer equal-token \
-    failed-write-kept failed-write-read falling-token final-read-differs flawed-tables former-member hints-left \
-    impossible-sum inconsistent-offsets initial-read int-nonmonotonic-poll int-nonmonotonic-send int-poll-skip \
-    int-send-skip log-too-long long-fork lost lost-append lost-sibling lost-update lost-write low-success misplaced \
-    missed-change missed-delete missing missing-at-origin missing-balance missing-member negative-balance no-order \
-    nonmonotonic-poll nonmonotonic-send not-2-atomic not-empty not-equal not-first not-held not-linearizable \
-    not-on-top not-sequential other-answer other-order out-of-order out-of-range outage over-limit overlap poll-skip \
-    precommitted-read read-before-write repeated replicas-change replicas-differ resurrected resurrection \
-    revision-went-back revived second-exchange self stale stale-read thin-air too-early too-high too-large too-low \
-    too-many-permits too-stale twice two-holders two-leaders undetected unexpected unexpected-account \
-    unexpected-delete unknown unseen unwritten unwritten-value vanished version-of-two-values version-order \
-    version-written-twice wrong-balance wrong-result wrong-sum wrong-total \
-    lost-replica no-service not-ready unavailable-key unavailable-node";
-
 /// The beginnings of the names that contain a counter, a log pattern or a panic message.
-const PREFIXES: [&str; 4] = ["too-many-", "too-few-", "logged-", "a node died"];
+const PREFIXES: [&str; 5] = ["excess-", "too-many-", "too-few-", "logged-", "a node died"];
 
 /// Returns a message with the nearest known name, unless the argument names a checker, a kind of
 /// violation, both, or a problem of the run.
 pub fn stop_on_warning(argument: &str) -> Option<String> {
     let anomalies: Vec<String> = Anomaly::all().iter().map(Anomaly::to_string).collect();
-    let kinds = || KINDS.split(' ').chain(anomalies.iter().map(String::as_str)).chain(["not violated"]);
+    let kinds =
+        || Kind::ALL.iter().map(|kind| kind.name()).chain(anomalies.iter().map(String::as_str)).chain(["not violated"]);
     let checkers = || checkers().iter().map(|checker| checker.name).chain(OTHER_CHECKERS);
     let all = || kinds().chain(checkers()).chain(problem_names().map(|name| -> &str { name }));
     let has_prefix = |name: &str| PREFIXES.iter().any(|prefix| name.starts_with(prefix));
@@ -71,28 +56,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_kinds_in_the_source_of_the_checkers_are_accepted() {
-        let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
-        let mut pending = vec![root.join("../../checkers/src"), root.join("../engine/src")];
-        while let Some(path) = pending.pop() {
-            let entries = std::fs::read_dir(&path).into_iter().flatten().flatten();
-            let shipped = entries.filter(|entry| !entry.file_name().to_string_lossy().contains("test"));
-            pending.extend(shipped.map(|entry| entry.path()));
-
-            let text = std::fs::read_to_string(&path).unwrap_or_default();
-            let code: String = text.split("mod tests {").next().unwrap().split_whitespace().collect();
-            for before in [".found(\"", "{kind:\"", "::violated(\"", "violations.push((\"", ".add(\""] {
-                for kind in code.split(before).skip(1).filter_map(|rest| rest.split('"').next()) {
-                    assert_eq!(stop_on_warning(kind), None, "add the kind in {} to KINDS", path.display());
-                }
-            }
-        }
-    }
-
-    #[test]
     fn a_misspelled_finding_is_reported() {
         for good in [
             "stale-read",
+            "too-often-stale",
+            "excess-dot-log",
             "G-single-realtime",
             "linearizable",
             "linearizable: stale-read",

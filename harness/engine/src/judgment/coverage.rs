@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::record::Record;
-use hearsay_checkers::{Case, EventType, Function, Judgement, OrderOfWrites, Properties, Verdict, opportunities};
+use hearsay_checkers::{
+    Case, EventType, Figure, Function, Judgement, OrderOfWrites, Properties, Verdict, opportunities,
+};
 use hearsay_plan::Plan;
 use hearsay_workloads::{DataType, Expectation, Setting};
 
@@ -143,7 +145,7 @@ fn blind_spots(plan: &Plan, case: &Case, verdict: &Verdict, counts: &BTreeMap<St
     let has_blind_writes = plan.workload.data_type() == Some(DataType::RwRegister);
     let mut records = case.recording.iter().flat_map(|recording| &recording.records);
     let is_refusal = |record: &Record| record.kind == EventType::Fail && &*record.f == "cas";
-    let ignores_refusals = model == "linearizable" && !evidence.contains_key("refusals_judged");
+    let ignores_refusals = model == "linearizable" && !evidence.contains_key(Figure::RefusalsJudged.name());
 
     let of_any_system = [
         (lacks("repair"), "repair", if evidence.contains_key(MERGED_WITNESSES) { MERGED_READS } else { NO_REPAIR }),

@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use hearsay_checkers::{Judgement, OpIndex, Staleness, Verdict};
+use hearsay_checkers::{Figure, Judgement, OpIndex, Staleness, Verdict};
 
 use super::types::RunReport;
 use crate::record::{Facts, NOTE_PREFIX};
@@ -37,7 +37,7 @@ fn add_edges(verdict: &mut Verdict) {
 
 /// Returns whether a verdict of the `staleness` model counted reads, but stored no figures.
 pub(super) fn lacks_figures(verdict: &Verdict) -> bool {
-    verdict.evidence.get("reads_judged") > Some(&0.0) && Staleness::of(verdict).is_none()
+    verdict.figure(Figure::ReadsJudged) > Some(0.0) && Staleness::of(verdict).is_none()
 }
 
 impl Facts {

@@ -1,6 +1,6 @@
 //! The period in which a violation arose, and the sentence that states each kind of violation.
 
-use hearsay_checkers::Verdict;
+use hearsay_checkers::{Figure, Verdict};
 use hearsay_plan::PRELOAD;
 use hearsay_workloads::{ASSERTIONS, COMMAND, RECOVERY};
 use serde::{Deserialize, Serialize};
@@ -87,5 +87,5 @@ fn describe(FaultReport { id, name, nodes, from, to, .. }: &FaultReport) -> Stri
 /// cover only their first kind.
 pub fn explains_each_kind(verdict: &Verdict) -> bool {
     [COMMAND, ASSERTIONS, RECOVERY, PRELOAD].contains(&verdict.checker.as_str())
-        || verdict.evidence.contains_key("polls")
+        || verdict.figure(Figure::Polls).is_some()
 }

@@ -14,6 +14,7 @@ use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -89,7 +90,7 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdic
     verdict.count("contested_keys", contested);
     verdict.violations = skewed.len() as u64;
     if let Some((key, inserts)) = skewed.first() {
-        verdict.found("G2", verdict.violations);
+        verdict.found(Kind::G2, verdict.violations);
         for insert in inserts {
             verdict.involve(insert.index());
             let who = capitalized(&per_key::operation_label(insert));

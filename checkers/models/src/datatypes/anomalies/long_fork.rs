@@ -13,6 +13,7 @@ use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::{is_long_fork, micro_operations};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -118,7 +119,7 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdic
             let only_second = both().find(|(_, a, b)| a.is_nil() && !b.is_nil());
             if let (Some((x, a, _)), Some((y, _, b))) = (only_first, only_second) {
                 verdict.violations += 1;
-                verdict.found("long-fork", 1);
+                verdict.found(Kind::LongFork, 1);
                 if !explained {
                     explained = true;
                     for (read, saw, value, missed) in [(first, x, a, y), (second, y, b, x)] {

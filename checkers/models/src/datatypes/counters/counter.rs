@@ -21,6 +21,7 @@ use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Conflict, Operations, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, final_reads, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -302,13 +303,13 @@ pub(super) fn check_key(operations: &[PairedOperation<'_>], initial: i128, mut v
 
     let wrong = find_wrong_reads(&events, &reads, &mut verdict);
     let kind = |&(at, lowest, highest): &WrongRead| match reads[at].1 {
-        value if value < lowest => "too-low",
-        value if value > highest => "too-high",
-        _ => "impossible-sum",
+        value if value < lowest => Kind::TooLow,
+        value if value > highest => Kind::TooHigh,
+        _ => Kind::ImpossibleSum,
     };
     verdict.count("adds", adds);
     verdict.count("reads", reads.len() as u64);
-    verdict.count("reads_out_of_bounds", wrong.iter().filter(|read| kind(read) != "impossible-sum").count() as u64);
+    verdict.count("reads_out_of_bounds", wrong.iter().filter(|read| kind(read) != Kind::ImpossibleSum).count() as u64);
     verdict.violations = wrong.len() as u64;
     for read in &wrong {
         verdict.found(kind(read), 1);

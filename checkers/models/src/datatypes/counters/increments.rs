@@ -14,6 +14,7 @@ use super::counter::{CHECKER, change, has_assignments};
 use super::linearizable;
 use crate::checker::{final_reads, per_key};
 use crate::search::model::{Call, Model, check_as_recorded};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -216,10 +217,14 @@ pub(super) fn check_by_position(
     let below_start = format!("The value is too low for a counter that starts at {}.", convention.initial);
     let mut increments: BTreeMap<i128, Observation<'_, '_>> = BTreeMap::new();
     // Each entry has the kind of violation, the operations involved, and an explanation.
-    let mut violations: Vec<(&str, Vec<Observation<'_, '_>>, &str)> = Vec::new();
+    let mut violations: Vec<(Kind, Vec<Observation<'_, '_>>, &str)> = Vec::new();
     for increment in observations.iter().filter(|observation| !observation.is_read) {
         if let Some(other) = increments.insert(increment.count, *increment) {
-            violations.push(("lost-update", vec![other, *increment], "Two increments cannot return the same value."));
+            violations.push((
+                Kind::LostUpdate,
+                vec![other, *increment],
+                "Two increments cannot return the same value.",
+            ));
         }
     }
 
@@ -238,14 +243,14 @@ pub(super) fn check_by_position(
         let unfilled_positions =
             observation.count - counts.partition_point(|count| *count <= observation.count) as i128;
         if observation.count < i128::from(!observation.is_read) {
-            violations.push(("too-low", vec![*observation], &below_start));
+            violations.push((Kind::TooLow, vec![*observation], &below_start));
         } else if let Some(earlier) = highest.filter(|earlier| earlier.position() > observation.position()) {
             let explanation =
                 "The first operation completed before the second started, so the second value is too low.";
-            violations.push(("too-low", vec![earlier, *observation], explanation));
+            violations.push((Kind::TooLow, vec![earlier, *observation], explanation));
         } else if unfilled_positions > indeterminate.partition_point(|start| Some(*start) <= ended) as i128 {
             let explanation = "The value is too high: the other increments do not account for all the values below it.";
-            violations.push(("too-high", vec![*observation], explanation));
+            violations.push((Kind::TooHigh, vec![*observation], explanation));
         }
     }
 
@@ -253,7 +258,7 @@ pub(super) fn check_by_position(
     verdict.count("reads", observations.iter().filter(|observation| observation.is_read).count() as u64);
     verdict.violations = violations.len() as u64;
     for (kind, ..) in &violations {
-        verdict.found(kind, 1);
+        verdict.found(*kind, 1);
     }
     if let Some((_, involved, explanation)) = violations.first() {
         for observation in involved {

@@ -14,6 +14,8 @@ use crate::search::check::{ObjectResult, PriorCounts, check_object, check_object
 use crate::search::frontier::{Called, Effect, Ended, Limits, SearchHints, SequentialModel, explore};
 use crate::search::model::Call;
 use crate::search::objects::{Cited, Object};
+use crate::verdict::figure::Figure;
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -67,7 +69,7 @@ fn check_key(
     match check_periods(&operations, &model) {
         Finding::Violated(violated) => *violated,
         Finding::Holds if !has_conditions => {
-            verdict.count("reads_judged", results);
+            verdict.count(Figure::ReadsJudged, results);
             let results = counted(results, "result");
             verdict.because(Judgement::Holds, format!("Checked {results}: one order explains every value."))
         }
@@ -189,7 +191,7 @@ fn find_conflicting_reads(operations: &[PairedOperation<'_>], initial: i128, dir
             (Some(_), _, true) => progress += pending.remove(&(position, at)).unwrap_or(0),
             (None, Some(seen), false) if seen < progress => {
                 let mut verdict = Verdict { violations: 1, ..Verdict::new(CHECKER.name) };
-                verdict.found("stale-read", 1);
+                verdict.found(Kind::StaleRead, 1);
                 for read in witness.into_iter().chain([op]) {
                     let who = capitalized(&per_key::operation_label(read));
                     verdict.explanation.push(format!("{who} read {}.", read.value()));
@@ -237,7 +239,7 @@ fn search(
         let call = Call::of_paired(&operations[number as usize]);
         format!("{} {call}", call.process)
     };
-    check_objects(&[object], &describe, verdict, options, "not-linearizable", PriorCounts::default(), |object| {
+    check_objects(&[object], &describe, verdict, options, Kind::NotLinearizable, PriorCounts::default(), |object| {
         let hints = SearchHints { width: WIDTH, ..SearchHints::default() };
         let result = match explore(model, &initial, &object.calls, Limits { budget }, hints).ended {
             Ended::Linearizable => ObjectResult::Holds,

@@ -31,6 +31,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -236,7 +237,7 @@ impl<'r> Broadcast<'r> {
         }
 
         if let Some((message, record, published)) = created.first() {
-            verdict.found("created", created.len() as u64);
+            verdict.found(Kind::Created, created.len() as u64);
             verdict.involve(record.op_index());
             let why =
                 if *published { "but no client had begun to publish it yet" } else { "which was never published" };
@@ -245,7 +246,7 @@ impl<'r> Broadcast<'r> {
         }
 
         if let Some((message, before, record)) = self.duplicates.first() {
-            verdict.found("duplicate", self.duplicates.len() as u64);
+            verdict.found(Kind::Duplicate, self.duplicates.len() as u64);
             verdict.involve(before.op_index());
             verdict.involve(record.op_index());
             let first = before.op_index();
@@ -257,7 +258,7 @@ impl<'r> Broadcast<'r> {
 
         let safety_holds = verdict.kinds.is_empty();
         for (kind, missing, origin) in
-            [("missing-at-origin", &validity_violations, true), ("missing", &agreement_violations, false)]
+            [(Kind::MissingAtOrigin, &validity_violations, true), (Kind::Missing, &agreement_violations, false)]
         {
             let Some((message, node)) = missing.first() else { continue };
             verdict.found(kind, missing.len() as u64);

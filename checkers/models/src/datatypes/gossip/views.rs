@@ -32,6 +32,7 @@ use super::members::{self, Status, name};
 use crate::checker::context::Context;
 use crate::checker::shape::is_composite;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::DataOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -245,7 +246,7 @@ fn check_views(history: &History<'_>, options: &DataOptions, stopped: &BTreeSet<
                 let message = format!(
                     "Node {node} has {peer} in its active view ({here}), but {peer} does not have {node} ({there})."
                 );
-                violations.found("asymmetric", &[sample.record, theirs.record], message);
+                violations.found(Kind::Asymmetric, &[sample.record, theirs.record], message);
             }
         }
     }
@@ -264,7 +265,7 @@ fn check_views(history: &History<'_>, options: &DataOptions, stopped: &BTreeSet<
             components.len(),
             per_key::abbreviated_list(&named)
         );
-        violations.found("disconnected", &[], message);
+        violations.found(Kind::Disconnected, &[], message);
     }
 
     if violations.message.is_none() && last.values().all(|sample| sample.is_full) {
@@ -375,7 +376,7 @@ struct Violations<'v> {
 
 impl Violations<'_> {
     /// Counts a violation. Only the first violation keeps its message and records.
-    fn found(&mut self, kind: &str, records: &[EventView<'_>], message: String) {
+    fn found(&mut self, kind: Kind, records: &[EventView<'_>], message: String) {
         self.verdict.found(kind, 1);
         if self.message.is_none() {
             for record in records {
@@ -408,7 +409,7 @@ impl Violations<'_> {
                     other.op_index(),
                     sample.record.op_index()
                 );
-                self.found("disagreement", &[other, sample.record], message);
+                self.found(Kind::Disagreement, &[other, sample.record], message);
             }
         }
     }
@@ -424,12 +425,16 @@ impl Violations<'_> {
         ];
         for (part, view, limit) in sets {
             if view.iter().any(|peer| peer == node) {
-                self.found("self", &[sample.record], format!("Node {node} has itself in its {part} view ({index})."));
+                self.found(
+                    Kind::SelfInView,
+                    &[sample.record],
+                    format!("Node {node} has itself in its {part} view ({index})."),
+                );
             }
             let mut once = BTreeSet::new();
             if let Some(twice) = view.iter().find(|peer| !once.insert(peer.as_str())) {
                 self.found(
-                    "twice",
+                    Kind::Twice,
                     &[sample.record],
                     format!("Node {node} has {twice} twice in its {part} view ({index})."),
                 );
@@ -439,13 +444,13 @@ impl Violations<'_> {
                     "Node {node} has {} in its {part} view ({index}), which exceeds the limit of {limit}.",
                     counted(view.len() as u64, "peer")
                 );
-                self.found("too-large", &[sample.record], message);
+                self.found(Kind::TooLarge, &[sample.record], message);
             }
         }
 
         if let Some(both) = sample.active.iter().find(|peer| sample.passive.contains(peer)) {
             let message = format!("Node {node} has {both} in both its active and its passive view ({index}).");
-            self.found("overlap", &[sample.record], message);
+            self.found(Kind::Overlap, &[sample.record], message);
         }
     }
 }

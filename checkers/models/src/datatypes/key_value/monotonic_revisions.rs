@@ -14,6 +14,7 @@ use crate::checker::per_key::{self, IDLE_KEYS, operation_label};
 use crate::checker::read_results::is_read;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -129,7 +130,7 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdic
 
     verdict.count("revisions_at_risk", constrained_requests);
     if let Some(both @ [(from, _), (to, _)]) = first_violation {
-        verdict.found("revision-went-back", verdict.violations);
+        verdict.found(Kind::RevisionWentBack, verdict.violations);
         for (revision, operation) in both {
             verdict.involve(operation.index());
             verdict

@@ -31,6 +31,7 @@ use crate::checker::read_results::is_read;
 use crate::checker::semantics::Semantics;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -60,7 +61,7 @@ static OPERATIONS: Vocabulary = Vocabulary::of(&[Signature::any(|op| {
 
 /// A violation: its kind, the scan, and the change that the scan contradicts.
 struct Violation<'o, 'r> {
-    kind: &'static str,
+    kind: Kind,
     scan: &'o PairedOperation<'r>,
     change: Option<&'o PairedOperation<'r>>,
     /// A clause that describes what the scan returned.
@@ -143,7 +144,7 @@ pub(crate) fn check(history: &History<'_>, options: &CheckOptions, semantics: &S
                     has_deleted_row =
                         has_deleted_row || changes.all.iter().rev().find_map(|it| it.value).is_some_and(is_removed);
                     violations.extend(changes.surviving_write(scan.began, ended).map(|write| Violation {
-                        kind: "missing",
+                        kind: Kind::Missing,
                         scan,
                         change: Some(write.operation),
                         description: format!("did not return {key}, although no delete could have removed it"),
@@ -160,7 +161,7 @@ pub(crate) fn check(history: &History<'_>, options: &CheckOptions, semantics: &S
         row_count += returned.len() as u64;
         violations.extend(rows.iter().filter(|(key, _)| !changes_by_key.contains_key(key)).map(|(key, value)| {
             Violation {
-                kind: "unwritten",
+                kind: Kind::Unwritten,
                 scan,
                 change: None,
                 description: format!("returned {key} = {value}, but no client wrote {key}"),
@@ -226,12 +227,12 @@ fn deleted_range<'r>(delete: &PairedOperation<'r>) -> Option<RangeInclusive<&'r 
 /// Counts the violations by kind and explains the first of each kind.
 fn report_violations(violations: &[Violation<'_, '_>], verdict: &mut Verdict) {
     verdict.judgement = Judgement::Violated;
-    let mut kinds: BTreeMap<&str, u64> = BTreeMap::new();
+    let mut kinds: BTreeMap<Kind, u64> = BTreeMap::new();
     for violation in violations {
         *kinds.entry(violation.kind).or_default() += 1;
     }
     for (kind, count) in &kinds {
-        verdict.found(kind, *count);
+        verdict.found(*kind, *count);
     }
     for kind in kinds.keys() {
         let first =
@@ -260,15 +261,15 @@ fn check_row_structure<'o, 'r>(
     let mut report = |kind, description| all.push(Violation { kind, scan, change: None, description });
     if rows.len() > limit {
         report(
-            "over-limit",
+            Kind::OverLimit,
             format!("returned {}, which exceeds its limit of {limit}", counted(rows.len() as u64, "row")),
         );
     }
     if let Some(pair) = rows.windows(2).find(|pair| pair[0].0 >= pair[1].0) {
-        report("out-of-order", format!("returned {} after {}, which is out of order", pair[1].0, pair[0].0));
+        report(Kind::OutOfOrder, format!("returned {} after {}, which is out of order", pair[1].0, pair[0].0));
     }
     if let Some((key, _)) = rows.iter().find(|(key, _)| !key.starts_with(prefix)) {
-        report("out-of-range", format!("returned {key}, which does not have the prefix {prefix}"));
+        report(Kind::OutOfRange, format!("returned {key}, which does not have the prefix {prefix}"));
     }
     all
 }
@@ -285,14 +286,14 @@ fn check_row_value<'o, 'r>(
     // If several writes have the value, the one that ended last is the last to be overwritten.
     let Some(written) = changes.last_to_end(Some(value), ended) else {
         let description = format!("returned {key} = {value}, but no client had written that value to the key");
-        return Some(Violation { kind: "unwritten", scan, change: None, description });
+        return Some(Violation { kind: Kind::Unwritten, scan, change: None, description });
     };
     if siblings {
         return None;
     }
     let newer = changes.between(written.operation.ended?, scan.began).next()?;
     let is_delete = newer.value.is_none();
-    let (kind, verb) = if is_delete { ("resurrected", "deleted") } else { ("stale", "overwritten") };
+    let (kind, verb) = if is_delete { (Kind::Resurrected, "deleted") } else { (Kind::Stale, "overwritten") };
     let description = format!("returned {key} = {value}, which was {verb} before the scan began");
     Some(Violation { kind, scan, change: Some(newer.operation), description })
 }
@@ -306,7 +307,8 @@ fn check_siblings<'o, 'r>(
     replacements: &Replacements<'o, 'r>,
 ) -> Option<Violation<'o, 'r>> {
     if let Some((value, change)) = values.iter().find_map(|it| Some((it, replacements.replacement(key, it, scan)?))) {
-        let (kind, verb) = if change.f() == "write" { ("stale", "replaced") } else { ("resurrected", "deleted") };
+        let (kind, verb) =
+            if change.f() == "write" { (Kind::Stale, "replaced") } else { (Kind::Resurrected, "deleted") };
         let description =
             format!("returned {key} = {value}, which that client had read and {verb} before the scan began");
         return Some(Violation { kind, scan, change: Some(change), description });
@@ -317,7 +319,7 @@ fn check_siblings<'o, 'r>(
             && replacements.survives(key, write.operation, scan)
     })?;
     let description = format!("did not return that sibling of {key}, although no client could have replaced it");
-    Some(Violation { kind: "missing", scan, change: Some(write.operation), description })
+    Some(Violation { kind: Kind::Missing, scan, change: Some(write.operation), description })
 }
 
 /// Adds a violation's operations and their descriptions to the verdict.

@@ -25,6 +25,7 @@ use crate::checker::context::Context;
 use crate::checker::per_key::{self, operation_label};
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Properties, TimeOrder};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -125,7 +126,7 @@ struct Changes<'o, 'r> {
 }
 
 /// A violation: its kind, its explanation and the operations involved.
-type Violation<'o, 'r> = (&'static str, Vec<String>, Vec<&'o PairedOperation<'r>>);
+type Violation<'o, 'r> = (Kind, Vec<String>, Vec<&'o PairedOperation<'r>>);
 
 /// Links the writes of one key in the order in which watches saw them, and checks that order.
 fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict, reports_deletes: bool) -> Verdict {
@@ -257,9 +258,9 @@ fn has_known_function(operation: &PairedOperation<'_>) -> bool {
 fn conclude(violations: &[Violation<'_, '_>], links: u64, seen: u64, processes: u64, mut verdict: Verdict) -> Verdict {
     if let Some((kind, explanation, involved)) = violations.first() {
         verdict.violations = violations.len() as u64;
-        verdict.found(kind, 0);
+        verdict.found(*kind, 0);
         for (kind, ..) in violations {
-            verdict.found(kind, 1);
+            verdict.found(*kind, 1);
         }
         verdict.explanation.extend(explanation.iter().cloned());
         for operation in involved {
@@ -332,14 +333,14 @@ fn explain_read_before_write<'o, 'r>(
     let saw = format!("{} saw {seen}.", capitalized(&operation_label(watch)));
     let wrote =
         format!("The only write of {seen}, by {}, began after that watch had completed.", operation_label(write));
-    ("read-before-write", vec![saw, wrote], vec![watch, write])
+    (Kind::ReadBeforeWrite, vec![saw, wrote], vec![watch, write])
 }
 
 /// Explains a watch that saw a value that its process had already seen.
 fn explain_repeated<'o, 'r>(watch: &'o PairedOperation<'r>, seen: &Datum) -> Violation<'o, 'r> {
     let again =
         format!("{} saw {seen}, which the same process had already seen.", capitalized(&operation_label(watch)));
-    ("repeated", vec![again], vec![watch])
+    (Kind::Repeated, vec![again], vec![watch])
 }
 
 /// Returns an event whose value no client tried to write.
@@ -362,9 +363,9 @@ fn explain_unwritten<'o, 'r>(
     match operations.iter().find(|operation| has_value(operation) && operation.outcome == Outcome::Fail) {
         Some(failed) => {
             let failure = format!("The only write of {seen}, by {}, definitely failed.", operation_label(failed));
-            ("failed-write-read", vec![saw, failure], vec![watch, failed])
+            (Kind::FailedWriteRead, vec![saw, failure], vec![watch, failed])
         }
-        None => ("thin-air", vec![saw, format!("No client wrote {seen}.")], vec![watch]),
+        None => (Kind::ThinAir, vec![saw, format!("No client wrote {seen}.")], vec![watch]),
     }
 }
 
@@ -430,11 +431,11 @@ impl<'o, 'r> Changes<'o, 'r> {
                 explanation.push(capitalized(&format!(
                     "{who} therefore missed {value} at that point: the other process saw both values."
                 )));
-                "missed-change"
+                Kind::MissedChange
             }
             None => {
                 explanation.push("No single order of the changes explains both watches.".to_owned());
-                "other-order"
+                Kind::OtherOrder
             }
         };
         (kind, explanation, vec![first.watch, second.watch])
@@ -489,7 +490,7 @@ impl<'o, 'r> Changes<'o, 'r> {
         let value = self.value(late);
         let link = change.previous.expect("a late change has a predecessor");
         let (began, by) = self.describe_start(run);
-        let kind = if run.is_watch { "missed-change" } else { "other-order" };
+        let kind = if run.is_watch { Kind::MissedChange } else { Kind::OtherOrder };
         let saw = format!(
             "{} saw {value} immediately after {}.",
             capitalized(&operation_label(link.watch)),
@@ -537,7 +538,7 @@ impl<'o, 'r> Changes<'o, 'r> {
              exists.",
             self.value(first)
         ));
-        ("other-order", explanation, involved)
+        (Kind::OtherOrder, explanation, involved)
     }
 
     /// Finds pairs of runs that cannot be ordered, because a write of one falls inside the other.
@@ -590,6 +591,6 @@ impl<'o, 'r> Changes<'o, 'r> {
         ];
         let links = [self.all[first as usize].next, self.all[around.began.1 as usize].previous];
         let watches = links.into_iter().flatten().map(|link| link.watch);
-        ("missed-change", explanation, [by, until].into_iter().flatten().chain(watches).collect())
+        (Kind::MissedChange, explanation, [by, until].into_iter().flatten().chain(watches).collect())
     }
 }

@@ -5,6 +5,7 @@
 //! ([`analyze`]) decides most histories, and a linearizability search decides the rest. An
 //! operation is *indeterminate* if it is unknown whether it took effect.
 
+use crate::verdict::kind::Kind;
 use hearsay_support::durations::timestamp;
 
 use super::holders::{Analysis, Holder, Rules, Violation, analyze};
@@ -112,7 +113,7 @@ fn check_lock(
             Ended::Impossible(failed) => {
                 let failed = &lock_ops.all[failed];
                 verdict.violations = 1;
-                verdict.found("no-order", 1);
+                verdict.found(Kind::NoOrder, 1);
                 verdict.involve(failed.operation.index());
                 let action = match (failed.acquires, rules.is_exclusive) {
                     (true, _) => "acquired a lock or permit that was not available",
@@ -225,7 +226,7 @@ fn explain(
     let operation = |op: usize| lock_ops.all[op].operation;
     match violation {
         Violation::OverLimit { by, holders } => {
-            verdict.found(if rules.is_exclusive { "two-holders" } else { "too-many-permits" }, violations);
+            verdict.found(if rules.is_exclusive { Kind::TwoHolders } else { Kind::TooManyPermits }, violations);
             for holder in holders.iter().take(LISTED_HOLDERS_MAX) {
                 verdict.involve(operation(holder.since).index());
                 verdict.explanation.push(describe_hold(lock_ops, holder, rules));
@@ -262,7 +263,7 @@ fn explain(
             )
         }
         Violation::AcquiredTwice { since, again } => {
-            verdict.found("acquired-twice", violations);
+            verdict.found(Kind::AcquiredTwice, violations);
             let first = operation(*since);
             let second = operation(*again);
             verdict.involve(first.index());
@@ -278,7 +279,7 @@ fn explain(
             verdict.because(Judgement::Violated, reason)
         }
         Violation::NotHeld { release } => {
-            verdict.found("not-held", violations);
+            verdict.found(Kind::NotHeld, violations);
             let by = operation(*release);
             verdict.involve(by.index());
             let who = capitalized(&format_owner(lock_ops, *release));

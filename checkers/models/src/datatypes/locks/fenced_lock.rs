@@ -16,6 +16,7 @@ use crate::checker::case::Case;
 use crate::checker::context::Context;
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -59,7 +60,7 @@ fn check(history: &History<'_>, context: &Context<'_>) -> Verdict {
 fn find_equal_tokens(
     lock_ops: &LockOperations<'_, '_>,
     granted: &[(&LockOperation<'_, '_>, i64)],
-) -> Vec<(&'static str, usize, usize)> {
+) -> Vec<(Kind, usize, usize)> {
     // For each owner, the ends of its releases and the starts of its indeterminate acquires.
     let mut releases: Vec<Vec<u64>> = vec![Vec::new(); lock_ops.owners.len()];
     let mut indeterminate = releases.clone();
@@ -92,7 +93,7 @@ fn find_equal_tokens(
             if first.owner == next.owner && released < acquired + maybe_acquired {
                 acquired += 1;
             } else {
-                violations.push(("equal-token", pair[0], pair[1]));
+                violations.push((Kind::EqualToken, pair[0], pair[1]));
                 first = next;
                 acquired = 1;
             }
@@ -122,16 +123,16 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
             next += 1;
         }
         if let Some(highest) = highest.filter(|highest| granted[*highest].1 > *token) {
-            violations.push(("falling-token", highest, at));
+            violations.push((Kind::FallingToken, highest, at));
         }
     }
 
     violations.sort_by_key(|(_, _, after)| granted[*after].0.ended());
     if let Some((kind, before, after)) = violations.first() {
         verdict.violations = violations.len() as u64;
-        verdict.found(kind, violations.iter().filter(|(other, ..)| other == kind).count() as u64);
+        verdict.found(*kind, violations.iter().filter(|(other, ..)| other == kind).count() as u64);
         if let Some((other, ..)) = violations.iter().find(|(other, ..)| other != kind) {
-            verdict.found(other, violations.iter().filter(|(kind, ..)| kind == other).count() as u64);
+            verdict.found(*other, violations.iter().filter(|(kind, ..)| kind == other).count() as u64);
         }
 
         let describe = |at: &usize| {
@@ -147,7 +148,7 @@ fn check_key(lock_ops: &LockOperations<'_, '_>, is_run: bool, mut verdict: Verdi
         verdict.involve(granted[*after].0.operation.index());
         verdict.explanation.push(format!("{}.", describe(before)));
         let ending = match *kind {
-            "equal-token" => "but that token had already been issued",
+            Kind::EqualToken => "but that token had already been issued",
             _ => "which is lower, although this acquire began after the first one had completed",
         };
         return verdict.because(Judgement::Violated, format!("{}, {ending}.", describe(after)));

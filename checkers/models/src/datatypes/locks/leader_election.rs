@@ -17,6 +17,7 @@ use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary, is_one_of, normalized_name};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, Timing, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -225,7 +226,7 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdic
     verdict.count("falling_terms", term_decreases);
     verdict.violations = conflicting_reports.len() as u64;
     if let Some((term, other)) = conflicting_reports.first_key_value() {
-        verdict.found("two-leaders", conflicting_reports.len() as u64);
+        verdict.found(Kind::TwoLeaders, conflicting_reports.len() as u64);
         for report in [first_reports[term], *other] {
             verdict.involve(report.by.index());
             let who = capitalized(&per_key::operation_label(report.by));

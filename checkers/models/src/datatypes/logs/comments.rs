@@ -27,6 +27,7 @@ use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::datatypes::sets::{set, set_full};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -63,7 +64,7 @@ static OPERATIONS: Vocabulary = Vocabulary {
 };
 
 /// The kind of violation that this model reports.
-const KIND: &str = "causal-reverse";
+const KIND: Kind = Kind::CausalReverse;
 
 /// Whether clients write or append single elements and read all of them at once. Sets with `add`
 /// are excluded because they may be only eventually consistent, but the user can name this model.

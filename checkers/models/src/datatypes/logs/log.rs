@@ -44,6 +44,7 @@ use crate::checker::context::Context;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -63,7 +64,7 @@ pub const CHECKER: Checker = Checker {
     order: TimeOrder::Needed,
     properties: Properties {
         needs: Needs::FinalState,
-        timing: Timing::Deadline(&["lost", "unseen"]),
+        timing: Timing::Deadline(&[Kind::Lost, Kind::Unseen]),
         ..Properties::DEFAULT
     },
     check,
@@ -133,28 +134,28 @@ pub fn check_log(messages: &Messages, mut verdict: Verdict) -> Verdict {
 
     // Each row has the kind of anomaly, its findings, and whether they count as violations.
     let findings = [
-        ("inconsistent-offsets", log.find_inconsistent_offsets(), true),
-        ("lost-write", log.find_lost_writes(), true),
-        ("duplicate", log.find_duplicates(), true),
-        ("G1a", log.find_aborted_reads(), true),
-        ("unexpected", log.find_unexpected_messages(), true),
-        ("precommitted-read", log.find_precommitted_reads(), true),
-        ("int-nonmonotonic-poll", log.explain_jumps(&sessions.polls_within.back, "polled"), true),
-        ("int-poll-skip", log.explain_jumps(&sessions.polls_within.skip, "polled"), true),
-        ("nonmonotonic-poll", log.explain_jumps(&sessions.polls.back, "polled"), !is_subscription),
-        ("poll-skip", log.explain_jumps(&sessions.polls.skip, "polled"), !is_subscription),
-        ("int-nonmonotonic-send", log.explain_jumps(&sessions.sends_within.back, "sent"), true),
-        ("nonmonotonic-send", log.explain_jumps(&sessions.sends.back, "sent"), true),
-        ("G1c", log.find_cycles(), true),
-        ("int-send-skip", log.explain_jumps(&sessions.sends_within.skip, "sent"), false),
-        ("unseen", unseen, unseen_is_violation),
+        (Kind::InconsistentOffsets, log.find_inconsistent_offsets(), true),
+        (Kind::LostWrite, log.find_lost_writes(), true),
+        (Kind::Duplicate, log.find_duplicates(), true),
+        (Kind::G1a, log.find_aborted_reads(), true),
+        (Kind::Unexpected, log.find_unexpected_messages(), true),
+        (Kind::PrecommittedRead, log.find_precommitted_reads(), true),
+        (Kind::IntNonmonotonicPoll, log.explain_jumps(&sessions.polls_within.back, "polled"), true),
+        (Kind::IntPollSkip, log.explain_jumps(&sessions.polls_within.skip, "polled"), true),
+        (Kind::NonmonotonicPoll, log.explain_jumps(&sessions.polls.back, "polled"), !is_subscription),
+        (Kind::PollSkip, log.explain_jumps(&sessions.polls.skip, "polled"), !is_subscription),
+        (Kind::IntNonmonotonicSend, log.explain_jumps(&sessions.sends_within.back, "sent"), true),
+        (Kind::NonmonotonicSend, log.explain_jumps(&sessions.sends.back, "sent"), true),
+        (Kind::G1c, log.find_cycles(), true),
+        (Kind::IntSendSkip, log.explain_jumps(&sessions.sends_within.skip, "sent"), false),
+        (Kind::Unseen, unseen, unseen_is_violation),
     ];
 
     log.record_evidence(&mut verdict);
     verdict.assumptions.push("Consumers start at the beginning of a log unless a poll specifies an offset.".to_owned());
     let mut allowed = Vec::new();
     for (kind, findings, is_violation) in findings {
-        verdict.count(kind.to_lowercase().replace('-', "_"), findings.count);
+        verdict.count(kind.name().to_lowercase().replace('-', "_"), findings.count);
         match findings.example {
             Some(example) if is_violation => {
                 verdict.violations += findings.count;
@@ -173,7 +174,7 @@ pub fn check_log(messages: &Messages, mut verdict: Verdict) -> Verdict {
     if verdict.violations > 0 {
         verdict.judgement = Judgement::Violated;
         // An unseen message may still arrive. Every other finding violates safety.
-        verdict.liveness = verdict.kinds.iter().all(|kind| kind.kind == "unseen");
+        verdict.liveness = verdict.kinds.iter().all(|kind| kind.is(Kind::Unseen));
         return verdict;
     }
 

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use super::interval_cover::chain;
 use crate::checker::per_key;
 use crate::verdict::budget::Budget;
+use crate::verdict::kind::Kind;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::event::Outcome;
 use hearsay_history::operation::PairedOperation;
@@ -82,7 +83,7 @@ pub(super) struct Elements<'o, 'r> {
 /// A violation that does not depend on the kind of container, such as the removal of an element
 /// that was never inserted.
 pub(super) struct ElementViolation<'o, 'r> {
-    kind: &'static str,
+    kind: Kind,
     element: &'r Datum,
     operations: Vec<&'o PairedOperation<'r>>,
 }
@@ -134,7 +135,7 @@ pub(super) fn elements<'o, 'r>(
 
         let name = name_removed(result);
         let Some(lifetimes) = by_name.get(name) else {
-            return Err(ElementViolation { kind: "unexpected", element: result, operations: vec![operation] });
+            return Err(ElementViolation { kind: Kind::Unexpected, element: result, operations: vec![operation] });
         };
         let first = lifetimes
             .iter()
@@ -143,7 +144,11 @@ pub(super) fn elements<'o, 'r>(
             .expect("the list is not empty");
         let inserted = elements.lifetimes[first].inserted;
         if begin(inserted) > end(operation) {
-            return Err(ElementViolation { kind: "too-early", element: result, operations: vec![operation, inserted] });
+            return Err(ElementViolation {
+                kind: Kind::TooEarly,
+                element: result,
+                operations: vec![operation, inserted],
+            });
         }
 
         if kind == ElementOperation::Peek {
@@ -158,7 +163,7 @@ pub(super) fn elements<'o, 'r>(
     for (name, removals) in removals {
         let lifetimes = &by_name[name];
         if let Some(operations) = find_excess_removals(&elements.lifetimes, lifetimes, &removals) {
-            return Err(ElementViolation { kind: "duplicated", element: removals[0].value(), operations });
+            return Err(ElementViolation { kind: Kind::Duplicated, element: removals[0].value(), operations });
         }
         elements.is_unmatched |= !match_equal_elements(&mut elements.lifetimes, lifetimes, &removals, newest_first);
     }
@@ -258,8 +263,8 @@ impl ElementViolation<'_, '_> {
         }
         let who = |at: usize| capitalized(&per_key::operation_label(operations[at]));
         let last = match kind {
-            "unexpected" => format!("{} received {element}, which was never inserted.", who(0)),
-            "too-early" => {
+            Kind::Unexpected => format!("{} received {element}, which was never inserted.", who(0)),
+            Kind::TooEarly => {
                 verdict.explanation.push(format!("{} received {element}.", who(0)));
                 format!(
                     "{} inserted that element, but the insert began only after the element had been returned.",

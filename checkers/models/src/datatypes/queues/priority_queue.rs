@@ -27,6 +27,7 @@ use crate::checker::vocabulary::{Signature, Vocabulary, normalized_name};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::search::model::{Call, Model, check_as_recorded};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -356,7 +357,7 @@ fn explain(
     let Violation { lifetime, operation, .. } =
         violations.iter().find(|violation| violation.is_definite).unwrap_or(&violations[0]);
     let not_first = violations.iter().filter(|violation| violation.lifetime.is_some()).count() as u64;
-    let mut kinds = [("not-first", not_first), ("not-empty", violations.len() as u64 - not_first)];
+    let mut kinds = [(Kind::NotFirst, not_first), (Kind::NotEmpty, violations.len() as u64 - not_first)];
     if lifetime.is_none() {
         kinds.reverse();
     }

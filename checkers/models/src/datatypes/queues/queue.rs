@@ -15,6 +15,7 @@ use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Conflict, Operations, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -160,7 +161,7 @@ fn check_key(operations: &[PairedOperation<'_>], mut verdict: Verdict) -> Verdic
     };
 
     let twice = violations.iter().filter(|(_, _, previous_dequeue)| previous_dequeue.is_some()).count() as u64;
-    let mut kinds = [("duplicated", twice), ("unexpected", violations.len() as u64 - twice)];
+    let mut kinds = [(Kind::Duplicated, twice), (Kind::Unexpected, violations.len() as u64 - twice)];
     if previous_dequeue.is_none() {
         kinds.reverse();
     }

@@ -22,6 +22,7 @@ use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Properties, TimeOrder, per_key};
 use crate::search::model::{Call, Model, check_as_recorded};
 use crate::verdict::budget::Budget;
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -185,12 +186,12 @@ fn explain(elements: &Elements<'_, '_>, violation: Violation, mut verdict: Verdi
     verdict.violations = 1;
     let lifetimes = &elements.lifetimes;
     if let Violation::NotEmpty(at) = violation {
-        verdict.found("not-empty", 1);
+        verdict.found(Kind::NotEmpty, 1);
         let pop = elements.found_empty[at];
         return explain_not_empty(lifetimes, pop, "stack", verdict);
     }
 
-    verdict.found("not-on-top", 1);
+    verdict.found(Kind::NotOnTop, 1);
     let mut all: Vec<usize> = (0..lifetimes.len()).filter(|at| lifetimes[*at].inside().is_some()).collect();
     all.sort_by_key(|at| (lifetimes[*at].removal.0, *at));
     let fail = |chosen: &[usize]| {

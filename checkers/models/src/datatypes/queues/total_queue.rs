@@ -17,6 +17,7 @@ use super::queue::{self, Batches};
 use crate::checker::context::Context;
 use crate::checker::vocabulary::Vocabulary;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -32,7 +33,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Kingsbury, Jepsen: checker/total-queue",
     domain: Domain::Data(|workload| queue::applies(workload) && is_drained(workload.history), &OPERATIONS),
     order: TimeOrder::Known { in_sessions: None },
-    properties: Properties { needs: Needs::FinalState, timing: Timing::Deadline(&["lost"]), ..Properties::DEFAULT },
+    properties: Properties { needs: Needs::FinalState, timing: Timing::Deadline(&[Kind::Lost]), ..Properties::DEFAULT },
     check,
 };
 
@@ -166,7 +167,7 @@ fn check_key(
     let may_hide_any_loss = has_indeterminate_drain || (has_batches && indeterminate_dequeues > 0);
     let is_definitely_lost = !may_hide_any_loss && lost > indeterminate_dequeues;
     if is_definitely_lost && let Some((element, Element { first: Some(enqueue), .. })) = lost_elements().next() {
-        verdict.found("lost", lost);
+        verdict.found(Kind::Lost, lost);
         verdict.violations += lost;
         verdict.involve(enqueue.index());
         verdict.explanation.push(format!(
@@ -220,7 +221,7 @@ fn check_key(
 /// Reports the dequeues of elements that no client enqueued.
 fn report_unexpected(elements: &BTreeMap<&Datum, Element<'_, '_>>, unexpected: u64, verdict: &mut Verdict) {
     let mut never_enqueued = elements.iter().filter(|(_, element)| element.attempts == 0);
-    verdict.found("unexpected", unexpected);
+    verdict.found(Kind::Unexpected, unexpected);
     verdict.violations += unexpected;
     if let Some((element, Element { first: Some(dequeue), .. })) = never_enqueued.next() {
         verdict.involve(dequeue.index());

@@ -32,6 +32,7 @@ use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
 use crate::datatypes::counters::counter;
 use crate::datatypes::counters::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -52,7 +53,7 @@ pub(crate) const CHECKER: Checker = Checker {
     order: TimeOrder::Needed,
     properties: Properties {
         needs: Needs::FinalState,
-        timing: Timing::Deadline(&["lost", "missing", "resurrected", "wrong-sum"]),
+        timing: Timing::Deadline(&[Kind::Lost, Kind::Missing, Kind::Resurrected, Kind::WrongSum]),
         workloads: &["set", "counter"],
         ..Properties::DEFAULT
     },
@@ -281,7 +282,7 @@ fn check_set<'o, 'r: 'o>(
             .push(format!("{} added {element}{node}{acknowledged}.", capitalized(&per_key::operation_label(add))));
     };
     if let Some(element) = lost.first() {
-        verdict.found("lost", lost.len() as u64);
+        verdict.found(Kind::Lost, lost.len() as u64);
         explain_add(&mut verdict, element);
         verdict.explanation.push(format!(
             "No node has that element in its final read. Lost elements: {}.",
@@ -289,14 +290,14 @@ fn check_set<'o, 'r: 'o>(
         ));
     }
     if !duplicated.is_empty() {
-        verdict.found("duplicated", duplicated.len() as u64);
+        verdict.found(Kind::Duplicated, duplicated.len() as u64);
         verdict.explanation.push(format!(
             "Elements that appear more than once in a node's final read: {}.",
             per_key::abbreviated_list(duplicated)
         ));
     }
     if !unexpected.is_empty() {
-        verdict.found("unexpected", unexpected.len() as u64);
+        verdict.found(Kind::Unexpected, unexpected.len() as u64);
         verdict.explanation.push(format!(
             "Elements that appear in a read but were never added, or only by adds that failed: {}.",
             per_key::abbreviated_list(unexpected)
@@ -306,7 +307,7 @@ fn check_set<'o, 'r: 'o>(
     verdict.liveness = verdict.kinds.is_empty();
     report_resurrected(&removals, &contents, &mut verdict);
     if let Some(element) = missing.first() {
-        verdict.found("missing", missing.len() as u64);
+        verdict.found(Kind::Missing, missing.len() as u64);
         explain_add(&mut verdict, element);
         explain_missing(element, &missing, &contents, &mut verdict);
     }
@@ -362,7 +363,7 @@ fn report_resurrected(removals: &Removals<'_, '_>, contents: &[Contents<'_, '_>]
     }
     let Some((element, removal, holders)) = resurrected.first() else { return };
 
-    verdict.found("resurrected", resurrected.len() as u64);
+    verdict.found(Kind::Resurrected, resurrected.len() as u64);
     verdict.involve(removal.index());
     verdict.involve(holders[0].1.index());
 
@@ -412,7 +413,7 @@ fn check_counter(adds: &[&PairedOperation<'_>], last: &FinalReads<'_, '_>, mut v
             format!("The final reads at {nodes} match the total of {adds}, which is {expected}."),
         );
     };
-    verdict.found("wrong-sum", impossible_reads.len() as u64);
+    verdict.found(Kind::WrongSum, impossible_reads.len() as u64);
     verdict.involve(first.index());
     let numbers: BTreeSet<i128> = last.iter().map(|(_, operation)| read(operation)).collect();
     verdict.liveness = numbers.len() > 1;

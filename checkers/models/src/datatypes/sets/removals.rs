@@ -24,6 +24,7 @@ use crate::checker::shape::Shape;
 use crate::checker::vocabulary::{Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, final_reads, per_key};
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -89,9 +90,11 @@ fn check_key(operations: &[PairedOperation<'_>], premises: Premises, mut verdict
     verdict.count("reads", reads.len() as u64);
     verdict.count("held_as_due", correctly_present);
     verdict.count("gone_as_due", correctly_absent);
-    for (kind, name) in
-        [(Violation::Resurrected, "resurrected"), (Violation::Lost, "lost"), (Violation::Unexpected, "unexpected")]
-    {
+    for (kind, name) in [
+        (Violation::Resurrected, Kind::Resurrected),
+        (Violation::Lost, Kind::Lost),
+        (Violation::Unexpected, Kind::Unexpected),
+    ] {
         let of_kind: Vec<_> = violations.iter().filter(|(found, ..)| *found == kind).collect();
         let Some((_, element, read)) = of_kind.iter().min_by_key(|(.., read)| *read) else { continue };
         verdict.found(name, of_kind.len() as u64);

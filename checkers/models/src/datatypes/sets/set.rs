@@ -22,6 +22,8 @@ use crate::checker::shape::{Shape, is_composite};
 use crate::checker::vocabulary::{Conflict, Operations, Signature, Vocabulary};
 use crate::checker::workload::Workload;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
+use crate::verdict::figure::Figure;
+use crate::verdict::kind::Kind;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
@@ -40,7 +42,7 @@ pub const CHECKER: Checker = Checker {
     order: TimeOrder::Needed,
     properties: Properties {
         needs: Needs::FinalSetOfEachNode,
-        timing: Timing::Deadline(&["lost", "missing"]),
+        timing: Timing::Deadline(&[Kind::Lost, Kind::Missing]),
         counts: &[("acknowledged", "lost-add")],
         ..Properties::DEFAULT
     },
@@ -175,7 +177,7 @@ pub(super) fn account_for_final_reads(history: &SetHistory, last: Option<&Read>,
     let are_all_early = !reads.is_empty() && reads.iter().all(|(_, finality)| *finality == Finality::Early);
     if are_all_early
         && !verdict.evidence.contains_key(per_key::IDLE_KEYS)
-        && verdict.kinds.iter().all(|found| found.kind == "lost")
+        && verdict.kinds.iter().all(|found| found.is(Kind::Lost))
     {
         return Verdict::new(&verdict.checker).unknown(Reason::NotObserved, final_reads::NONE_SUCCEEDED);
     }
@@ -192,7 +194,7 @@ pub(super) fn account_for_final_reads(history: &SetHistory, last: Option<&Read>,
     for (read, finality) in reads {
         // `set-full` has its own rules for everything except missing elements.
         let found = check_read(history, read, Verdict::new(&verdict.checker));
-        if !found.kinds.iter().any(|found| found.kind == "lost" || verdict.checker == CHECKER.name) {
+        if !found.kinds.iter().any(|found| found.is(Kind::Lost) || verdict.checker == CHECKER.name) {
             continue;
         }
         if finality == Finality::Final {
@@ -213,7 +215,7 @@ pub(super) fn add_final_losses(history: &SetHistory, last: Option<&Read>, report
     if verdict.judgement != Judgement::Violated {
         return verdict;
     }
-    let losses = |found: &Verdict| found.kinds.iter().find(|found| found.kind == "lost").map_or(0, |found| found.count);
+    let losses = |found: &Verdict| found.kinds.iter().find(|found| found.is(Kind::Lost)).map_or(0, |found| found.count);
     let mut reads = history.classified_reads();
     reads.retain(|(read, finality)| *finality == Finality::Final && last.is_none_or(|last| !std::ptr::eq(*read, last)));
     let checked = reads.iter().map(|(read, _)| check_read(history, read, Verdict::new(&verdict.checker)));
@@ -222,8 +224,8 @@ pub(super) fn add_final_losses(history: &SetHistory, last: Option<&Read>, report
     let further = losses(&worst) - reported;
     let mut verdict = Verdict { explanation: [worst.explanation, verdict.explanation].concat(), ..verdict };
     verdict.violations += further;
-    verdict.found("lost", further);
-    verdict.evidence.entry("lost".to_owned()).and_modify(|lost| *lost += further as f64);
+    verdict.found(Kind::Lost, further);
+    verdict.evidence.entry(Figure::Lost.into()).and_modify(|lost| *lost += further as f64);
     for operation in worst.operations {
         verdict.involve(operation);
     }
@@ -290,13 +292,13 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
     verdict.count("recovered", recovered);
     verdict.count("duplicated", duplicated);
     verdict.count("failed_but_read", present(Outcome::Fail));
-    verdict.count("lost", lost.len() as u64);
+    verdict.count(Figure::Lost, lost.len() as u64);
     verdict.count("unexpected", unexpected.len() as u64);
     verdict.violations = (lost.len() + unexpected.len() + revived.len()) as u64;
 
     let mut problems = Vec::new();
     if let Some((element, add)) = lost.first() {
-        verdict.found("lost", lost.len() as u64);
+        verdict.found(Kind::Lost, lost.len() as u64);
         verdict.involve(add.index);
         verdict
             .explanation
@@ -305,11 +307,11 @@ fn check_read(history: &SetHistory, read: &Read, mut verdict: Verdict) -> Verdic
         problems.push(format!("is missing {elements} (acknowledged before the read started)"));
     }
     if !unexpected.is_empty() {
-        verdict.found("unexpected", unexpected.len() as u64);
+        verdict.found(Kind::Unexpected, unexpected.len() as u64);
         problems.push(format!("contains {}, which no client added", per_key::abbreviated_list(unexpected.into_keys())));
     }
     if let Some((element, add)) = revived.first() {
-        verdict.found("revived", revived.len() as u64);
+        verdict.found(Kind::Revived, revived.len() as u64);
         verdict.involve(add.index);
         verdict.explanation.push(format!("{} tried to add {element}, and the add failed.", capitalized(&add.label())));
         let elements = per_key::abbreviated_list(revived.iter().map(|(element, _)| *element));

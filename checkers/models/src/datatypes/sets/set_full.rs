@@ -27,6 +27,8 @@ use super::history::SetHistory;
 use super::set;
 use crate::checker::context::Context;
 use crate::checker::{Checker, Domain, Needs, Properties, TimeOrder, Timing, per_key};
+use crate::verdict::figure::Figure;
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
@@ -46,7 +48,7 @@ pub const CHECKER: Checker = Checker {
     order: TimeOrder::Needed,
     properties: Properties {
         needs: Needs::FinalSetOfEachNode,
-        timing: Timing::Deadline(&["lost", "missing"]),
+        timing: Timing::Deadline(&[Kind::Lost, Kind::Missing]),
         counts: &[("stable", "vanished-element")],
         ..Properties::DEFAULT
     },
@@ -173,7 +175,7 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
     verdict.count("elements", states.len() as u64);
     verdict.count("reads", reads.len() as u64);
     verdict.count("stable", stable);
-    verdict.count("lost", lost.len() as u64);
+    verdict.count(Figure::Lost, lost.len() as u64);
     verdict.count("never_read", never_read);
     verdict.count("stale", stale.len() as u64);
     verdict.count("duplicated", duplicated.len() as u64);
@@ -199,12 +201,12 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
     verdict.violations = (lost.len() + duplicated.len() + unexpected.len()) as u64;
     verdict.violations += if linearizable { stale.len() as u64 } else { 0 };
     if let Some(first) = lost.first() {
-        verdict.found("lost", lost.len() as u64);
+        verdict.found(Kind::Lost, lost.len() as u64);
         explain_absence(history, &states, *first, &mut verdict);
         verdict.explanation.push(format!("Permanently lost: {}.", elements_of(&lost)));
     }
     if let Some((element, (read, times))) = duplicated.first_key_value() {
-        verdict.found("duplicated", duplicated.len() as u64);
+        verdict.found(Kind::Duplicated, duplicated.len() as u64);
         verdict.involve(read.index);
         let others = per_key::abbreviated_list(duplicated.keys().copied());
         verdict.explanation.push(format!(
@@ -213,7 +215,7 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
         ));
     }
     if let Some((element, read)) = unexpected.first_key_value() {
-        verdict.found("unexpected", unexpected.len() as u64);
+        verdict.found(Kind::Unexpected, unexpected.len() as u64);
         verdict.involve(read.index);
         let others = per_key::abbreviated_list(unexpected.keys().copied());
         let reader = capitalized(&read.label());
@@ -223,7 +225,7 @@ fn follow_elements(history: &SetHistory, mut verdict: Verdict, requirements: Req
     }
     report_revived(history, &states, &mut verdict);
     if linearizable && let Some(first) = stale.first() {
-        verdict.found("stale", stale.len() as u64);
+        verdict.found(Kind::Stale, stale.len() as u64);
         explain_absence(history, &states, *first, &mut verdict);
         verdict.explanation.push(format!("Temporarily missing: {}.", elements_of(&stale)));
     }
@@ -333,7 +335,7 @@ fn report_revived(history: &SetHistory, states: &[Element<'_>], verdict: &mut Ve
         revived.filter_map(|(state, element)| Some((state.add?, state.last_present?, element))).collect();
     if let Some((add, read, element)) = revived.first() {
         verdict.violations += revived.len() as u64;
-        verdict.found("revived", revived.len() as u64);
+        verdict.found(Kind::Revived, revived.len() as u64);
         verdict.involve(add.index);
         verdict.involve(read.index);
         let adder = capitalized(&add.label());

@@ -21,6 +21,8 @@ use super::client_contexts::ClientContexts;
 use super::delete_choice;
 use crate::checker::semantics::Semantics;
 use crate::verdict::budget::Budget;
+use crate::verdict::figure::Figure;
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason};
 use crate::verdict::{Judgement, Verdict};
@@ -141,7 +143,7 @@ struct Replay<'h> {
 }
 
 /// The kind, the operations and the explanation of a violation.
-type Violation = (&'static str, Vec<OpIndex>, String);
+type Violation = (Kind, Vec<OpIndex>, String);
 
 /// Checks a history of registers with siblings.
 pub(crate) fn check(
@@ -224,11 +226,11 @@ pub(crate) fn check(
     verdict.violations = found.len() as u64;
     verdict.count("keys_judged", keys.len() as u64);
     verdict.count("operations_judged", history.operations.len() as u64);
-    verdict.count("reads_judged", reads);
+    verdict.count(Figure::ReadsJudged, reads);
     verdict.count("reads_possibly_stale", possibly_stale);
     verdict.count("reads_stale", verdict.violations);
     for (kind, ..) in &found {
-        verdict.found(kind, 1);
+        verdict.found(*kind, 1);
     }
     let reads = counted(reads, "read");
     match found.into_iter().next() {
@@ -331,7 +333,7 @@ impl<'h> Replay<'h> {
         for value in values {
             let Some(&position) = self.writes.get(value) else {
                 let sentence = format!("{}, but no write of {value} can have taken effect by then.", claim());
-                self.found.push(("thin-air", vec![read.index], sentence));
+                self.found.push((Kind::ThinAir, vec![read.index], sentence));
                 continue;
             };
             returned.grow_and_insert(position);
@@ -374,7 +376,7 @@ impl<'h> Replay<'h> {
                 let value = value.unwrap_or_default();
                 let sentence =
                     format!("{claim}. The operations that this read must reflect show that {value} ({index}) {fact}.");
-                self.found.push(("stale-read", [index, read.index].into_iter().chain(witness).collect(), sentence));
+                self.found.push((Kind::StaleRead, [index, read.index].into_iter().chain(witness).collect(), sentence));
             }
         }
         session.context = Some(context);
@@ -489,7 +491,7 @@ let value = write.value?;
                  deletes could have removed it, but each choice makes another read stale.",
                 write.index
             );
-            Some(("stale-read", operations.into_iter().collect(), sentence))
+            Some((Kind::StaleRead, operations.into_iter().collect(), sentence))
         }))
     }
 

@@ -10,6 +10,8 @@
 //! A `null` read is *ambiguous* if it may have observed any of several deletes. A *session* is the
 //! sequence of operations of one client.
 
+use crate::verdict::figure::Figure;
+use crate::verdict::kind::Kind;
 use hearsay_support::parallel;
 
 use super::deletes::{
@@ -40,11 +42,6 @@ use hearsay_history::util::text::counted;
 
 /// The maximum number of stale reads per key from which to search for a shortest cycle.
 const HINTS_MAX: usize = 8;
-
-/// The violation kind for a read that returned a version that is too old.
-const STALE_READ: &str = "stale-read";
-/// The violation kind for reads that are individually valid but have no common version order.
-const CONTRADICTION: &str = "contradiction";
 
 /// Creates a verdict that contains only the assumptions of the guarantee.
 pub fn initial_verdict(checker: &str, guarantee: Guarantee, options: &CheckOptions) -> Verdict {
@@ -199,7 +196,9 @@ impl KeyCheck<'_> {
         }
         let part = match null_reads::decide(&graph, self.guarantee, self.registers) {
             // Any plain cycle on another key is easier to follow.
-            Decision::Violated(explanation) => Some((usize::MAX, self.violated(explanation, &[(CONTRADICTION, 1)]))),
+            Decision::Violated(explanation) => {
+                Some((usize::MAX, self.violated(explanation, &[(Kind::Contradiction, 1)])))
+            }
             Decision::Undecided => ambiguous(format!(
                 "Key {}: {} of null could have observed any of several deletes. No violation was found, but neither \
                  was a version order that matches each such read to a delete.",
@@ -220,12 +219,12 @@ impl KeyCheck<'_> {
 
         // Count the reads that are wrong by themselves. A cycle counts as one more violation only if no
         // stale read accounts for it.
-        let mut kinds: Vec<(&'static str, u64)> = graph.findings.iter().map(|finding| (finding.kind(), 1)).collect();
+        let mut kinds: Vec<(Kind, u64)> = graph.findings.iter().map(|finding| (finding.kind(), 1)).collect();
         if cycle.is_some() {
             kinds.push(if graph.stale.is_empty() {
-                (CONTRADICTION, 1)
+                (Kind::Contradiction, 1)
             } else {
-                (STALE_READ, graph.stale.len() as u64)
+                (Kind::StaleRead, graph.stale.len() as u64)
             });
         }
         let (length, explanation) = match (graph.findings.first(), cycle) {
@@ -236,11 +235,11 @@ impl KeyCheck<'_> {
         Some((length, self.violated(explanation, &kinds)))
     }
 
-    fn violated(&self, explanation: Explanation, kinds: &[(&str, u64)]) -> Verdict {
+    fn violated(&self, explanation: Explanation, kinds: &[(Kind, u64)]) -> Verdict {
         let mut verdict = Verdict { explanation: explanation.sentences, ..Verdict::new(self.checker) };
         verdict.judgement = Judgement::Violated;
         for (kind, count) in kinds {
-            verdict.found(kind, *count);
+            verdict.found(*kind, *count);
             verdict.violations += count;
         }
         for operation in explanation.operations {
@@ -324,7 +323,7 @@ impl Counts {
     fn record_evidence(&self, verdict: &mut Verdict) {
         verdict.count("keys_judged", self.keys);
         verdict.count("operations_judged", self.reads + self.writes);
-        verdict.count("reads_judged", self.reads);
+        verdict.count(Figure::ReadsJudged, self.reads);
         verdict.count("reads_possibly_stale", self.possibly_stale);
         verdict.count("reads_possibly_stale_near_faults", self.possibly_stale_near_faults);
         verdict.count("reads_near_faults", self.near_faults);

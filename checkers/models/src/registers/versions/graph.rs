@@ -41,6 +41,7 @@ use super::indexes::{CompletedOperations, Delete, Deletes, Floor, earliest};
 use super::observed::{Confirmation, confirmed_pairs};
 use crate::checker::guarantee::{Guarantee, SessionGuarantee};
 use crate::checker::semantics::Semantics;
+use crate::verdict::kind::Kind;
 use hearsay_history::by_key::{KeyHistory, Origin};
 use hearsay_history::event::{Function, ProcessId};
 use hearsay_history::util::partial_order::{Member, NEVER_ENTERS, NEVER_EXITS};
@@ -117,12 +118,12 @@ pub(crate) enum Finding {
 
 impl Finding {
     /// Returns the name of the violation kind.
-    pub(crate) fn kind(self) -> &'static str {
+    pub(crate) fn kind(self) -> Kind {
         match self {
-            Finding::ThinAir { .. } => "thin-air",
-            Finding::FailedWrite { .. } => "failed-write-read",
-            Finding::LaterWrite { .. } => "read-before-write",
-            Finding::Vanished { .. } => "vanished",
+            Finding::ThinAir { .. } => Kind::ThinAir,
+            Finding::FailedWrite { .. } => Kind::FailedWriteRead,
+            Finding::LaterWrite { .. } => Kind::ReadBeforeWrite,
+            Finding::Vanished { .. } => Kind::Vanished,
         }
     }
 }

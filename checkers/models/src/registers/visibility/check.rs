@@ -19,6 +19,8 @@
 //!
 //! Every edge is forced by the model, so each cycle is a real violation.
 
+use crate::verdict::figure::Figure;
+use crate::verdict::kind::Kind;
 use hearsay_support::sizes::format_size;
 
 use super::common_order::finds_common_order;
@@ -102,7 +104,7 @@ pub(crate) fn check_visibility(checker: &str, model: Model, registers: &Register
         verdict.found(kind_of(*impossible_read), 1);
     }
     for (kind, count) in &check.found {
-        verdict.found(kind, *count);
+        verdict.found(*kind, *count);
     }
     verdict.violations = verdict.kinds.iter().map(|kind| kind.count).sum();
     if let Some(explanation) = check.explanation {
@@ -175,7 +177,7 @@ pub fn initial_verdict(checker: &str, counts: &Counts) -> Verdict {
     );
     verdict.count("operations_judged", counts.operations);
     verdict.count("sessions_judged", counts.sessions);
-    verdict.count("reads_judged", counts.reads - counts.unknown_reads);
+    verdict.count(Figure::ReadsJudged, counts.reads - counts.unknown_reads);
     verdict.count(UNMATCHED_READS, counts.unknown_reads);
     verdict.count("reads_possibly_stale", counts.evidence);
     verdict
@@ -195,11 +197,11 @@ pub fn holding_verdict(verdict: Verdict, counts: &Counts) -> Verdict {
 }
 
 /// Returns the name under which the verdict counts this kind of impossible read.
-fn kind_of(impossible_read: Impossible) -> &'static str {
+fn kind_of(impossible_read: Impossible) -> Kind {
     match impossible_read {
-        Impossible::ThinAir { .. } => "thin-air",
-        Impossible::FailedWrite { .. } => "failed-write-read",
-        Impossible::LaterWrite { .. } => "read-before-write",
+        Impossible::ThinAir { .. } => Kind::ThinAir,
+        Impossible::FailedWrite { .. } => Kind::FailedWriteRead,
+        Impossible::LaterWrite { .. } => Kind::ReadBeforeWrite,
     }
 }
 
@@ -234,7 +236,7 @@ struct VisibilityCheck<'g, 'h> {
     graph: &'g Graph<'h>,
     options: &'g CheckOptions,
     /// Each kind of violation with its count.
-    found: Vec<(&'static str, u64)>,
+    found: Vec<(Kind, u64)>,
     explanation: Option<Explanation>,
 }
 
@@ -304,7 +306,7 @@ impl VisibilityCheck<'_, '_> {
         let edge_graph = EdgeGraph::new(self.graph, session_order, &[]);
         let path = edge_graph.shortest(node, node).expect("the node is on a cycle");
         self.explanation = Some(Explainer::new(self.graph).causal_cycle(node, &path));
-        self.found.push(("cyclic-causal-order", 1));
+        self.found.push((Kind::CyclicCausalOrder, 1));
     }
 
     /// Checks each read against its visible writes, and then the version order that all reads
@@ -362,10 +364,10 @@ impl VisibilityCheck<'_, '_> {
         }
 
         if !initial_reads.is_empty() {
-            self.found.push(("initial-read", initial_reads.len() as u64));
+            self.found.push((Kind::InitialRead, initial_reads.len() as u64));
         }
         if !stale.is_empty() {
-            self.found.push(("stale-read", stale.len() as u64));
+            self.found.push((Kind::StaleRead, stale.len() as u64));
         }
 
         if let Some((change, read)) = initial_reads.first() {
@@ -391,7 +393,7 @@ impl VisibilityCheck<'_, '_> {
                         _ => None,
                     })
                     .collect();
-                self.found.push(("contradiction", 1));
+                self.found.push((Kind::Contradiction, 1));
                 self.explain_shortest_cycle(&edge_graph, &|_| EdgeGraph::new(graph, session_order, &[]), &edges);
             }
         }
@@ -446,7 +448,7 @@ impl VisibilityCheck<'_, '_> {
             match found {
                 None => {}
                 Some((_, ViewViolation::InitialRead { change, read, others })) => {
-                    self.found.push(("initial-read", 1));
+                    self.found.push((Kind::InitialRead, 1));
                     let before = |edge: Option<&Overwrite>| graph_before(reader, graph, session_order, &others, edge);
                     self.explanation = Some(Explainer::new(graph).initial_read(&before, change, read));
                     return Ok(());
@@ -454,7 +456,7 @@ impl VisibilityCheck<'_, '_> {
                 Some((_, ViewViolation::Cycle { edge, mut others })) => {
                     others.push(edge);
                     let edge_graph = EdgeGraph::seen_by(reader, graph, session_order, &others);
-                    self.found.push(("contradiction", 1));
+                    self.found.push((Kind::Contradiction, 1));
                     let before = |edge: Option<&Overwrite>| graph_before(reader, graph, session_order, &others, edge);
                     self.explain_shortest_cycle(&edge_graph, &before, &[edge]);
                     return Ok(());

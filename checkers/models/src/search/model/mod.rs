@@ -54,6 +54,7 @@ use crate::checker::case::Case;
 use crate::checker::{clock_error, per_key};
 use crate::verdict::Verdict;
 use crate::verdict::budget::Budget;
+use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::{Inconclusive, Reason, no_real_time};
 use crate::verdict::witness::Orders;
@@ -242,7 +243,7 @@ pub(crate) fn check_as_recorded<M: Model>(
         let call = Call::of_paired(&history.operation(number));
         format!("{} {}", call.process, model.describe(&call))
     };
-    check_objects(&objects, &describe, verdict, options, "not-linearizable", PriorCounts::default(), |object| {
+    check_objects(&objects, &describe, verdict, options, Kind::NotLinearizable, PriorCounts::default(), |object| {
         (check_calls(model, object, &options.budget, options.orders.as_ref()), count_observations(&object.calls), None)
     })
 }

@@ -21,6 +21,7 @@ use super::known_order::{Decided, Placed, contradiction};
 use crate::search::frontier::Called;
 use crate::search::specs::append::AppendCall;
 use crate::verdict::budget::Budget;
+use crate::verdict::kind::Kind;
 use hearsay_history::util::text;
 
 /// The units of work between deadline checks.
@@ -233,7 +234,7 @@ impl Appended<'_, '_> {
                 Err(_) => {
                     let sentence =
                         "The longer result extends the shorter result with data that no sequence of appends produces.";
-                    return Some(Decided::violated("contradiction", vec![*at, longest.0], sentence));
+                    return Some(Decided::violated(Kind::Contradiction, vec![*at, longest.0], sentence));
                 }
             };
             let Called { began, ended, .. } = self.calls[*at];
@@ -253,17 +254,17 @@ impl Appended<'_, '_> {
         let is_lost = late.place == unseen;
         match (early.is_read, late.is_read) {
             (true, false) => Decided::violated(
-                if is_lost { "lost-append" } else { "stale-read" },
+                if is_lost { Kind::LostAppend } else { Kind::StaleRead },
                 vec![late.call, early.call],
                 "The append was acknowledged before the read started, but the read does not contain the appended value.",
             ),
             (true, true) => Decided::violated(
-                "stale-read",
+                Kind::StaleRead,
                 vec![late.call, early.call],
                 "The first read completed before the second started, but the second is missing the end of the first result.",
             ),
             (false, true) => Decided::violated(
-                "read-before-write",
+                Kind::ReadBeforeWrite,
                 vec![late.call, early.call],
                 "The read contains the appended value, but it completed before the append started.",
             ),
@@ -272,7 +273,7 @@ impl Appended<'_, '_> {
                 let (shows, _) =
                     shows.min_by_key(|(_, text)| text.len()).expect("a read shows the place of each append");
                 Decided::violated(
-                    if is_lost { "lost-append" } else { "append-order" },
+                    if is_lost { Kind::LostAppend } else { Kind::AppendOrder },
                     vec![late.call, early.call, *shows],
                     "The first append completed before the second started, but the read contains the second value \
                      without the first value before it.",
@@ -305,7 +306,7 @@ impl Appended<'_, '_> {
             "After the appends that can be identified, the result contains".to_owned()
         };
         let sentence = format!("{after} {rest}, which no sequence of appends produces.");
-        Some(Decided::violated("thin-air", vec![read], sentence))
+        Some(Decided::violated(Kind::ThinAir, vec![read], sentence))
     }
 
     /// Reports a string that a read contains more often than it was appended. The surplus copy ends
@@ -320,7 +321,11 @@ impl Appended<'_, '_> {
             .expect("the longest read is long enough");
         let appended = text::counted(appends.len() as u64, "time");
         let sentence = format!("The read contains {} more often than it was appended: {appended}.", (self.show)(text));
-        Decided::violated("duplicate", appends.iter().rev().take(3).rev().chain([read]).copied().collect(), sentence)
+        Decided::violated(
+            Kind::Duplicate,
+            appends.iter().rev().take(3).rev().chain([read]).copied().collect(),
+            sentence,
+        )
     }
 
     /// Returns the clearest violation for two reads of which neither is a prefix of the other.
@@ -341,7 +346,7 @@ impl Appended<'_, '_> {
             let mut reads = [first.0, other.0];
             reads.sort_by_cached_key(|read| (self.ended(*read), *read as u64));
             Decided::violated(
-                "contradiction",
+                Kind::Contradiction,
                 reads.to_vec(),
                 "Neither read is a prefix of the other, which is impossible for an append-only value.",
             )
@@ -360,7 +365,7 @@ impl Appended<'_, '_> {
         let missing = self.parts.calls.iter().filter(|(part, _)| !text.contains(**part));
         let missing = missing.filter_map(|(_, calls)| calls.iter().copied().find(acknowledged)).min()?;
         Some(Decided::violated(
-            "lost-append",
+            Kind::LostAppend,
             vec![missing, read],
             "The append was acknowledged before the read started, but the read does not contain the appended value.",
         ))
@@ -410,14 +415,14 @@ impl Appended<'_, '_> {
                     "The result is shorter than the combined length of the {} acknowledged before the read started, so an append is missing.",
                     appends(before.0)
                 );
-                return Some(Decided::violated("lost-append", vec![*read], sentence));
+                return Some(Decided::violated(Kind::LostAppend, vec![*read], sentence));
             }
             if text.len() as u64 > until.1 {
                 let sentence = format!(
                     "The result is longer than the combined length of the {} that started before the read completed, so an append is duplicated.",
                     appends(until.0)
                 );
-                return Some(Decided::violated("duplicate", vec![*read], sentence));
+                return Some(Decided::violated(Kind::Duplicate, vec![*read], sentence));
             }
         }
         None
@@ -454,7 +459,7 @@ impl Appended<'_, '_> {
             let parsed = self.parts.parse(text, &starts, work)?;
             if parsed.split_counts[text.len()] == 0 {
                 let sentence = "No put followed by appends produces this result.";
-                return Some(Decided::violated("thin-air", vec![*read], sentence));
+                return Some(Decided::violated(Kind::ThinAir, vec![*read], sentence));
             }
 
             let call = &self.calls[*read];

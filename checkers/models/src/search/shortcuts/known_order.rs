@@ -7,6 +7,7 @@
 //! given order. The history is then linearizable.
 
 use crate::search::counterexample::{Core, Why};
+use crate::verdict::kind::Kind;
 
 /// The result of a shortcut for one object.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +25,7 @@ pub(crate) enum Decided {
 
 impl Decided {
     /// Creates a violation whose explanation lists `calls` in the given order, without duplicates.
-    pub(crate) fn violated(kind: &'static str, mut calls: Vec<usize>, sentence: impl Into<String>) -> Decided {
+    pub(crate) fn violated(kind: Kind, mut calls: Vec<usize>, sentence: impl Into<String>) -> Decided {
         let mut distinct = Vec::with_capacity(calls.len());
         for call in calls.drain(..) {
             if !distinct.contains(&call) {

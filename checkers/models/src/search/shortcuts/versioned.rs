@@ -25,6 +25,7 @@ use std::collections::BTreeMap;
 use super::known_order::{Decided, Placed, contradiction};
 use crate::search::frontier::Called;
 use crate::search::specs::register::RegisterCall;
+use crate::verdict::kind::Kind;
 
 /// The value index of nil.
 const NIL: u32 = 0;
@@ -138,11 +139,11 @@ fn check_version_values(register: Register<'_>, sorted: &[Versioned]) -> Result<
 
     if let Some(calls) = twice {
         let sentence = "Two writes cannot have the same version.";
-        return Err(Decided::violated("version-written-twice", calls.to_vec(), sentence));
+        return Err(Decided::violated(Kind::VersionWrittenTwice, calls.to_vec(), sentence));
     }
     if let Some(calls) = first {
         let sentence = "The operations report different values for the same version.";
-        return Err(Decided::violated("version-of-two-values", calls.to_vec(), sentence));
+        return Err(Decided::violated(Kind::VersionOfTwoValues, calls.to_vec(), sentence));
     }
     Ok(())
 }
@@ -179,19 +180,19 @@ fn real_time_violation(register: Register<'_>, sorted: &[Versioned]) -> Option<D
     let is_nil = versions[early.call].is_none();
     let (kind, sentence) = match (early.is_read, late.is_read) {
         (true, _) if is_nil => (
-            "stale-read",
+            Kind::StaleRead,
             "The first operation completed before the second started, but the second found no value, and no client deleted the key.",
         ),
         (true, _) => (
-            "stale-read",
+            Kind::StaleRead,
             "The first operation completed before the second started, but the second returned an older version.",
         ),
         (false, true) => (
-            "read-before-write",
+            Kind::ReadBeforeWrite,
             "The read completed before the write started, but the read does not have an older version.",
         ),
         (false, false) => (
-            "version-order",
+            Kind::VersionOrder,
             "The first operation completed before the second started, but the first has the higher version.",
         ),
     };
@@ -293,7 +294,7 @@ impl<'c> VersionOrder<'c> {
                     let any = has_version_gap && all.iter().any(|other| calls[*other].began <= self.earliest_end[at]);
                     return Err(match written_by {
                         Some(before) if !any => Decided::violated(
-                            "version-of-two-values",
+                            Kind::VersionOfTwoValues,
                             vec![before, *call],
                             "No write between these two versions can have stored the value that the second operation found.",
                         ),

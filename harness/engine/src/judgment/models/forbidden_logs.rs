@@ -218,7 +218,7 @@ impl Findings {
                 verdict.explanation.push(format!("{node} logged a line that matches `{pattern}` {place}: {text}"));
             }
 
-            verdict.found(&kind_of(&pattern), *count);
+            verdict.found_named(&kind_of(&pattern), *count);
             verdict.violations += count;
         }
 

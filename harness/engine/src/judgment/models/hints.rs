@@ -1,7 +1,7 @@
 //! Checks `hints-drained` on the pending work that a subject's nodes have reported.
 
 use hearsay_checkers::gossip::CONVERGENCE;
-use hearsay_checkers::{Case, CheckOptions, FinalNode, FinalState, Judgement, Reason, Verdict, judge};
+use hearsay_checkers::{Case, CheckOptions, FinalNode, FinalState, Judgement, Kind, Reason, Verdict, judge};
 use hearsay_plan::{Plan, members_at_end};
 
 use super::polls;
@@ -59,5 +59,5 @@ fn lacks_hinted_writes(run: &Run<'_>, plan: &Plan) -> bool {
         return false;
     }
     let convergence = polls::check(run, CONVERGENCE, run.semantics());
-    convergence.is_some_and(|verdict| verdict.kinds.iter().any(|found| found.kind == "replicas-differ"))
+    convergence.is_some_and(|verdict| verdict.has(Kind::ReplicasDiffer))
 }

@@ -2,7 +2,7 @@
 
 use hearsay_checkers::gossip::{Facts, check_acknowledged_writes, check_final_state};
 use hearsay_checkers::{
-    Case, CheckOptions, Judgement, Reason, STALENESS, Semantics, Verdict, check_availability, check_staleness,
+    Case, CheckOptions, Figure, Judgement, Reason, STALENESS, Semantics, Verdict, check_availability, check_staleness,
     checkers, find, implies, judge, judge_with_semantics, opportunities,
 };
 use hearsay_plan::Plan;
@@ -79,7 +79,7 @@ fn prove_by_stronger_model(case: &Case, model: &str) -> Option<Verdict> {
 /// Returns whether a checker found too few operations. A run without repairs needs colder keys, not busier ones.
 pub(crate) fn is_vacuous(verdict: &Verdict) -> bool {
     matches!(verdict.reason(), Some(Reason::NothingToJudge | Reason::TooLittle))
-        && !verdict.evidence.contains_key("keys_repaired")
+        && verdict.figure(Figure::KeysRepaired).is_none()
 }
 
 /// Returns whether the run had no opportunity for some anomaly of a model.

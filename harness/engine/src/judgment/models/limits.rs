@@ -69,7 +69,7 @@ fn check_counter(name: &str, total: Option<u64>, bounds: (u64, u64), verdict: &m
         return Finding { judgement: Judgement::Holds, sentence };
     }
     let side = if count < min { "few" } else { "many" };
-    verdict.found(&format!("too-{side}-{}", name.replace('_', "-")), 1);
+    verdict.found_named(&format!("too-{side}-{}", name.replace('_', "-")), 1);
     Finding { judgement: Judgement::Violated, sentence }
 }
 
@@ -86,7 +86,7 @@ fn check_measure(run: &Run<'_>, measure: Measure, max: u64, verdict: &mut Verdic
     if level.value <= max {
         return Finding { judgement: Judgement::Holds, sentence };
     }
-    verdict.found(&format!("excess-{}", key.replace('_', "-")), 1);
+    verdict.found_named(&format!("excess-{}", key.replace('_', "-")), 1);
     Finding { judgement: Judgement::Violated, sentence }
 }
 

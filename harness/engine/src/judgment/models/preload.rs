@@ -1,6 +1,6 @@
 //! Turns the facts of a preload into the verdict `preload`.
 
-use hearsay_checkers::{Judgement, Properties, Reason, Timing, Verdict};
+use hearsay_checkers::{Judgement, Kind, Properties, Reason, Timing, Verdict};
 use hearsay_plan::PRELOAD;
 use hearsay_support::counted;
 
@@ -10,7 +10,7 @@ use crate::record::{Defect, PreloadFacts};
 const NODES_MAX: usize = 8;
 
 pub(super) const PROPERTIES: Properties = Properties {
-    timing: Timing::Deadline(&["lost", "stale", "resurrected", "replicas-differ", "misplaced"]),
+    timing: Timing::Deadline(&[Kind::Lost, Kind::Stale, Kind::Resurrected, Kind::ReplicasDiffer, Kind::Misplaced]),
     counts: &[
         ("keys_checked", "lost-key"),
         ("keys_overwritten", "stale-key"),
@@ -24,12 +24,12 @@ impl Defect {
     /// Returns the kind of violation, and a name for the copies that have it.
     fn names(self) -> (&'static str, &'static str) {
         match self {
-            Defect::Unwritten => ("unwritten", "Keys with a wrong value"),
-            Defect::Lost => ("lost", "Lost keys"),
-            Defect::Stale => ("stale", "Stale keys"),
-            Defect::Resurrected => ("resurrected", "Resurrected keys"),
-            Defect::ReplicasDiffer => ("replicas-differ", "Keys that differ between replicas"),
-            Defect::Misplaced => ("misplaced", "Misplaced keys"),
+            Defect::Unwritten => (Kind::Unwritten, "Keys with a wrong value"),
+            Defect::Lost => (Kind::Lost, "Lost keys"),
+            Defect::Stale => (Kind::Stale, "Stale keys"),
+            Defect::Resurrected => (Kind::Resurrected, "Resurrected keys"),
+            Defect::ReplicasDiffer => (Kind::ReplicasDiffer, "Keys that differ between replicas"),
+            Defect::Misplaced => (Kind::Misplaced, "Misplaced keys"),
         }
     }
 }

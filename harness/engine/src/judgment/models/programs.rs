@@ -1,7 +1,7 @@
 //! Checks the exits of the nodes, and of the drivers and the checks of the `command` workload. A program reports a
 //! violation only with a failed test or with one of the campaign's exit codes.
 
-use hearsay_checkers::{Judgement, Reason, Verdict};
+use hearsay_checkers::{Judgement, Kind, Reason, Verdict};
 use hearsay_support::counted;
 use hearsay_workloads::{COMMAND, CommandSpec, RESTARTS};
 
@@ -39,7 +39,7 @@ pub(crate) fn violated(checker: &str, mut failures: Vec<Failure>) -> Option<Verd
 
     for Failure { kind, explanation, .. } in failures {
         verdict.explanation.extend(verdict.kinds.iter().all(|known| known.kind != kind).then_some(explanation));
-        verdict.found(&kind, 1);
+        verdict.found_named(&kind, 1);
     }
     verdict.explanation.truncate(EXPLAINED_MAX);
     Some(verdict)
@@ -100,6 +100,6 @@ pub(super) fn check_restarts(run: &Run<'_>) -> Verdict {
     if verdict.violations == 0 {
         return verdict.because(Judgement::Holds, "No node exited unexpectedly.");
     }
-    verdict.found("ended-by-itself", verdict.violations);
+    verdict.found(Kind::EndedByItself, verdict.violations);
     exits.fold(verdict, |verdict, exit| verdict.because(Judgement::Violated, &exit.message))
 }

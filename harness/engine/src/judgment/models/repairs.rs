@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use hearsay_checkers::record::{Datum, RecordedOperation};
-use hearsay_checkers::{Case, FaultWindow, Judgement, Outcome, Verdict};
+use hearsay_checkers::{Case, FaultWindow, Figure, Judgement, Outcome, Verdict};
 use hearsay_core::NodeId;
 use hearsay_faults::Endpoint;
 use hearsay_plan::{Fault, Plan, separates_nodes};
@@ -109,9 +109,9 @@ pub(super) fn count_repairs(plan: &Plan, case: &Case, observations: &[Observatio
     let repaired = witnesses.iter().filter(|witness| witness.was_repaired_before(&run.final_reads)).count();
     if repaired > 0 && !reads_witnesses_at_one(plan) {
         verdict.count(MERGED_WITNESSES, repaired as u64);
-        verdict.count("keys_repaired", 0);
+        verdict.count(Figure::KeysRepaired, 0);
     } else {
-        verdict.count("keys_repaired", repaired as u64);
+        verdict.count(Figure::KeysRepaired, repaired as u64);
     }
     verdict.count("keys_caught_up", run.count_caught_up() as u64);
 }

@@ -1,6 +1,6 @@
 //! Turns the results of the steps of a scenario into the verdict `steps`.
 
-use hearsay_checkers::{Judgement, Reason, Verdict};
+use hearsay_checkers::{Judgement, Kind, Reason, Verdict};
 use hearsay_plan::steps::STEPS;
 use hearsay_support::counted;
 use hearsay_workloads::{Expectation, RESTARTS};
@@ -34,7 +34,7 @@ pub(crate) fn check(steps: &[StepReport]) -> Verdict {
     let wrong = Vec::from_iter(valid.filter(|step| step.status == StepStatus::Violated));
     if let Some(step) = wrong.first() {
         verdict.violations = wrong.len() as u64;
-        verdict.found("wrong-result", verdict.violations);
+        verdict.found(Kind::WrongResult, verdict.violations);
         return verdict
             .because(Judgement::Violated, format!("{} found a wrong result: {}.", step.title(), step.result));
     }

@@ -13,7 +13,7 @@ mod views;
 use std::collections::BTreeSet;
 
 use hearsay_checkers::gossip::CONVERGENCE;
-use hearsay_checkers::{Judgement, Verdict};
+use hearsay_checkers::{Judgement, Kind, Verdict};
 use hearsay_plan::{PRELOAD, Plan};
 use hearsay_workloads::{Expectation, MEMBERSHIP, RESTARTS};
 
@@ -119,7 +119,7 @@ fn of_lost_keys(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Located
     let sentence =
         "The keys were lost at an unknown time of the run. Only faults that stop a node or move data count here.";
     let onset = Onset { from: 0, faults, ..at_end(run).onset };
-    (verdict.kinds.first()?.kind == "lost" && !onset.faults.is_empty())
+    (verdict.kinds.first()?.is(Kind::Lost) && !onset.faults.is_empty())
         .then(|| Located::described(onset, sentence.to_owned()))
 }
 

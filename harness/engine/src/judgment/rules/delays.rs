@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use hearsay_checkers::{CheckOptions, Judgement, OpIndex, Outcome, Verdict};
+use hearsay_checkers::{CheckOptions, Judgement, Kind, OpIndex, Outcome, Verdict};
 use hearsay_plan::Plan;
 use hearsay_support::NS_PER_MS;
 use hearsay_workloads::{DataType, LIMITS, Setting};
@@ -120,7 +120,7 @@ fn undelayed_lag(run: &Run<'_>, model: &str, end: u64, is_strict: bool) -> Optio
     let staleness_ms_max = options.staleness_ms_max.map(|bound_ms| bound_ms + (slack / NS_PER_MS) as f64);
     let verdict =
         check_again(run, record_without(run, end, &omitted)?, model, CheckOptions { staleness_ms_max, ..options })?;
-    (is_strict || verdict.kinds.iter().any(|found| found.kind == "too-stale")).then_some(verdict)
+    (is_strict || verdict.has(Kind::TooStale)).then_some(verdict)
 }
 
 /// Returns whether every phase has its required success rate if the delayed operations count as

@@ -3,8 +3,8 @@
 use std::cell::LazyCell;
 
 use hearsay_checkers::{
-    Case, CheckOptions, Function, Judgement, Needs, Opportunity, OrderOfWrites, Reason, Verdict, depends_on_sessions,
-    judge, judge_with_semantics, opportunities,
+    Case, CheckOptions, Figure, Function, Judgement, Needs, Opportunity, OrderOfWrites, Reason, Verdict,
+    depends_on_sessions, judge, judge_with_semantics, opportunities,
 };
 use hearsay_plan::PRELOAD;
 use hearsay_plan::steps::{STEPS, Step};
@@ -31,7 +31,7 @@ const ONLY_AFTER_READS: &str = "The replicas showed the adds that they had misse
 
 pub(super) fn no_repair(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let lacks_repair = verdict.judgement == Judgement::Holds
-        && verdict.evidence.get("keys_repaired") == Some(&0.0)
+        && verdict.figure(Figure::KeysRepaired) == Some(0.0)
         && !verdict.evidence.contains_key(MERGED_WITNESSES);
     let plan =
         run.plan.filter(|plan| lacks_repair && !plan.abilities().lists_entries && plan.pass_criteria().coverage)?;

@@ -1,7 +1,6 @@
 //! Classifies the failures of a run by what they depend on.
 
-use hearsay_checkers::gossip::CORRUPT_KIND;
-use hearsay_checkers::{Judgement, Properties, Timing, Verdict};
+use hearsay_checkers::{Judgement, Kind, Properties, Timing, Verdict};
 use hearsay_plan::Plan;
 use hearsay_plan::subject::Client;
 use hearsay_workloads::{Expectation, RESTARTS, Setting};
@@ -55,20 +54,19 @@ impl Failure {
                 .then_some(Failure::ViolationNotFound);
         }
 
-        let has_kind = |kind: &str| verdict.kinds.iter().any(|found| found.kind == kind);
         let Properties { timing, checks_values, .. } = properties(&verdict.checker);
         // If the nodes list their entries, a lost value is lost after they have converged.
         let may_be_late =
             |plan: &Plan| !(plan.abilities().lists_entries && checks_values) && only_lacks_data(Some(plan), verdict);
         Some(match timing {
-            _ if has_kind(CORRUPT_KIND) => Failure::WrongResult,
+            _ if verdict.has(Kind::CorruptReply) => Failure::WrongResult,
             Timing::Event if verdict.checker == RESTARTS => Failure::of_exit(run),
             Timing::Event => Failure::LogLine,
             Timing::Rate => Failure::Unavailable,
             Timing::Count => Failure::Count,
             Timing::Age if run.plan.is_some_and(|plan| only_lags(plan, verdict)) => Failure::Lag,
             Timing::Lease if run.plan.is_some_and(locks_can_expire) => Failure::Lease,
-            _ if has_kind("undetected") => Failure::Undetected,
+            _ if verdict.has(Kind::Undetected) => Failure::Undetected,
             _ if verdict.liveness => Failure::NotConverged,
             _ if run.plan.is_some_and(may_be_late) => Failure::MissingData,
             _ => Failure::WrongResult,
@@ -93,9 +91,9 @@ impl Failure {
 /// Returns whether a verdict exceeds only bounds on staleness that a faster machine could meet.
 fn only_lags(plan: &Plan, verdict: &Verdict) -> bool {
     let settings = &plan.workload.load().settings;
-    verdict.kinds.iter().all(|found| match found.kind.as_str() {
-        "too-stale" => settings.staleness_ms_max() > Some(0),
-        "too-often-stale" => settings.stale_per_million_max() > Some(0),
+    verdict.kinds.iter().all(|found| match found.known() {
+        Some(Kind::TooStale) => settings.staleness_ms_max() > Some(0),
+        Some(Kind::TooOftenStale) => settings.stale_per_million_max() > Some(0),
         _ => false,
     })
 }

@@ -7,8 +7,8 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::{
-    Case, CheckOptions, Judgement, LOSS_KINDS, Needs, Properties, Reason, Timing, Verdict, has_complete_final_polls,
-    judge, lost_writes,
+    Case, CheckOptions, Figure, Judgement, Kind, LOSS_KINDS, Needs, Properties, Reason, Timing, Verdict,
+    has_complete_final_polls, judge, lost_writes,
 };
 use hearsay_plan::Plan;
 use hearsay_workloads::{DataType, WorkloadSpec};
@@ -38,15 +38,16 @@ pub(super) fn checks_commits(plan: &Plan) -> bool {
 }
 
 /// Returns whether a kind of violation disappears if the system applies a write later.
-pub(super) fn is_late_data(model: &str, kind: &str) -> bool {
+pub(super) fn is_late_data(model: &str, kind: Kind) -> bool {
     matches!(properties(model).timing, Timing::Deadline(kinds) if kinds.contains(&kind))
 }
 
 /// Returns whether all violations of a verdict are of such kinds.
 pub(super) fn only_lacks_data(plan: Option<&Plan>, verdict: &Verdict) -> bool {
     let is_lost_commit = |kind| plan.is_some_and(checks_commits) && LOSS_KINDS.contains(&kind);
-    let mut kinds = verdict.kinds.iter().map(|found| found.kind.as_str());
-    !verdict.kinds.is_empty() && kinds.all(|kind| is_late_data(&verdict.checker, kind) || is_lost_commit(kind))
+    let mut kinds = verdict.kinds.iter().map(|found| found.known());
+    !verdict.kinds.is_empty()
+        && kinds.all(|kind| kind.is_some_and(|kind| is_late_data(&verdict.checker, kind) || is_lost_commit(kind)))
 }
 
 /// Returns whether a model finds data missing from the history so far, which later reads could
@@ -60,10 +61,9 @@ pub fn is_data_missing(plan: &Plan, case: &Case) -> bool {
     let models = plan.expect.keys().filter(|model| is_decided_at_end(model));
     models.flat_map(|model| judge(case, &[model], &options).unwrap_or_default()).any(|verdict| {
         // `total-queue` is unknown if indeterminate dequeues may explain the elements that it lacks.
-        let has_ambiguous_loss =
-            verdict.judgement == Judgement::Unknown && verdict.evidence.get("lost").is_some_and(|lost| *lost > 0.0);
+        let has_ambiguous_loss = verdict.judgement == Judgement::Unknown && verdict.figure(Figure::Lost) > Some(0.0);
         has_ambiguous_loss
-            || verdict.kinds.iter().any(|found| is_late_data(&verdict.checker, &found.kind))
+            || verdict.kinds.iter().filter_map(|found| found.known()).any(|kind| is_late_data(&verdict.checker, kind))
             || require_every_node(case, &verdict).is_some()
     })
 }
@@ -147,7 +147,7 @@ pub(super) fn require_every_node(case: &Case, verdict: &Verdict) -> Option<Verdi
         let mut lag =
             Verdict { liveness: true, violations: count, explanation: vec![finding], ..super::cleared(verdict) };
         lag.operations = vec![first.index(), read.index()];
-        lag.found("missing", count);
+        lag.found(Kind::Missing, count);
         return Some(lag.because(Judgement::Violated, example));
     }
     None

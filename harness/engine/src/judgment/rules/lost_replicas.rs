@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::record::{Datum, RecordedOperation};
-use hearsay_checkers::{Case, EventType, Judgement, READ_DIFFERS, Reason, Verdict, judge, lost_writes};
+use hearsay_checkers::{Case, EventType, Judgement, Kind, Reason, Verdict, judge, lost_writes};
 use hearsay_core::NodeId;
 use hearsay_plan::{PRELOAD, Preload};
 use hearsay_support::NS_PER_MS;
@@ -30,7 +30,8 @@ const ADVICE: &str = "Cut that node off from all others, or let the system read 
 pub(super) fn stale_lost_replica(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let facts = run.facts.recovery.as_ref()?;
     let neighbors = &facts.neighbors_of_lost;
-    let is_polled = verdict.checker == CONVERGENCE && verdict.kinds.iter().any(|found| found.kind != READ_DIFFERS);
+    let is_polled =
+        verdict.checker == CONVERGENCE && verdict.kinds.iter().any(|found| !found.is(Kind::FinalReadDiffers));
     if verdict.judgement != Judgement::Violated || !only_lacks_data(run.plan, verdict) || is_polled {
         return None;
     }

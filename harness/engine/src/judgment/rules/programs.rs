@@ -3,7 +3,7 @@
 //! A failure that is not a violation means that the test did not finish. A pass needs load during and after the
 //! faults, and a program that examined the result.
 
-use hearsay_checkers::{Judgement, Needs, Properties, RefutedBy, Verdict};
+use hearsay_checkers::{Judgement, Kind, Needs, Properties, RefutedBy, Verdict};
 use hearsay_plan::Plan;
 use hearsay_support::NS_PER_MS;
 use hearsay_workloads::{ASSERTIONS, COMMAND, CommandSpec, Expectation};
@@ -74,7 +74,7 @@ pub(super) fn incomplete_history(run: &Run<'_>, verdict: &Verdict) -> Option<Ver
     let model = verdict.checker.as_str();
     let Properties { needs, refuted_by, checks_values, .. } = properties(model);
     // No unrecorded addition can remove an element from a set.
-    let is_loss = needs == Needs::FinalSetOfEachNode && verdict.kinds.iter().any(|found| found.kind == "lost");
+    let is_loss = needs == Needs::FinalSetOfEachNode && verdict.has(Kind::Lost);
     if verdict.judgement != Judgement::Violated || !checks_values || is_loss || refuted_by == RefutedBy::Nothing {
         return None;
     }

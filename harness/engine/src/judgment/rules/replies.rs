@@ -5,8 +5,7 @@
 //! A *malformed result* lacks the form that its operation requires. The client may be at fault, so it
 //! only prevents a pass.
 
-use hearsay_checkers::gossip::CORRUPT_KIND;
-use hearsay_checkers::{Judgement, OpIndex, Reason, Verdict};
+use hearsay_checkers::{Judgement, Kind, OpIndex, Reason, Verdict};
 use hearsay_plan::steps::STEPS;
 use hearsay_workloads::Expectation;
 
@@ -38,7 +37,7 @@ pub(super) fn corrupt_replies(run: &Run<'_>, verdicts: &mut [JudgedVerdict]) {
     if verdicts.iter().any(|judged| judged.expectation == Expectation::Holds) {
         verdicts.retain(|judged| judged.expectation == Expectation::Holds);
     }
-    let is_named = verdicts.iter().any(|judged| judged.verdict.kinds.iter().any(|found| found.kind == CORRUPT_KIND));
+    let is_named = verdicts.iter().any(|judged| judged.verdict.has(Kind::CorruptReply));
     let is_violated = |verdict: &Verdict| verdict.judgement == Judgement::Violated;
     let candidates = verdicts.into_iter().map(|judged| &mut judged.verdict);
     if !is_named && let Some(verdict) = candidates.min_by_key(|it| is_violated(it)) {
@@ -92,7 +91,7 @@ impl<'a> Marked<'a> {
     fn violation(&self, model: &str) -> Verdict {
         let Marked { all, name, detail } = self;
         let mut verdict = Verdict { operations: vec![all[0]], violations: all.len() as u64, ..Verdict::new(model) };
-        verdict.found(CORRUPT_KIND, verdict.violations);
+        verdict.found(Kind::CorruptReply, verdict.violations);
         verdict.because(Judgement::Violated, format!("{name} got a successful reply with a corrupt value: {detail}."))
     }
 }

@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Change, Changes, NEVER, Violation};
 use crate::checker::per_key::operation_label;
+use crate::verdict::kind::Kind;
 use hearsay_history::event::ProcessId;
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::util::text::{capitalized, counted};
@@ -172,7 +173,7 @@ impl<'o, 'r> Sightings<'o, 'r> {
                     change.value
                 ),
             ];
-            Some(("missed-change", explanation, change.write.into_iter().chain([*watch]).collect()))
+            Some((Kind::MissedChange, explanation, change.write.into_iter().chain([*watch]).collect()))
         });
         early_stops.collect()
     }
@@ -265,7 +266,7 @@ fn find_missed<'o, 'r>(
                     change.value
                 ),
             ];
-            violations.push(("missed-delete", explanation, vec![*delete, watch]));
+            violations.push((Kind::MissedDelete, explanation, vec![*delete, watch]));
         }
     }
     violations
@@ -332,7 +333,7 @@ fn explain_disagreement<'o, 'r>(
         format!("{who} saw {events} {} and before the next write.", describe(changes, place))
     });
     let conclusion = "One process missed a delete, or the other saw one too many.".to_owned();
-    ("missed-delete", saw.into_iter().chain([conclusion]).collect(), views.map(|view| view.watch).to_vec())
+    (Kind::MissedDelete, saw.into_iter().chain([conclusion]).collect(), views.map(|view| view.watch).to_vec())
 }
 
 /// Describes a delete event that had happened before an observation that must precede it.
@@ -342,7 +343,7 @@ fn explain_early<'o, 'r>(changes: &Changes<'o, 'r>, place: Place, watch: Operati
         "But a write or final watch that began later precedes that delete in the events, so a change was missed."
             .to_owned(),
     ];
-    ("missed-change", explanation, vec![watch])
+    (Kind::MissedChange, explanation, vec![watch])
 }
 
 fn explain_unexpected<'o, 'r>(watch: Operation<'o, 'r>, place: &str) -> Violation<'o, 'r> {
@@ -350,5 +351,5 @@ fn explain_unexpected<'o, 'r>(watch: Operation<'o, 'r>, place: &str) -> Violatio
         format!("{} saw a delete {place}.", capitalized(&operation_label(watch))),
         "No delete can have taken effect at that point, except those that explain other events.".to_owned(),
     ];
-    ("unexpected-delete", explanation, vec![watch])
+    (Kind::UnexpectedDelete, explanation, vec![watch])
 }

@@ -8,6 +8,7 @@ use super::measurement::Measurement;
 use crate::checker::context::Context;
 use crate::registers::atomicity::linearizable;
 use crate::registers::reads_from::Graph;
+use crate::verdict::kind::Kind;
 use hearsay_history::History;
 use hearsay_history::registers::RegisterOp;
 
@@ -103,13 +104,13 @@ impl Bounds {
     }
 
     /// Returns the kind and the description of each bound that is certainly exceeded.
-    fn exceeded(&self, measured: &Measurement<'_>, delta: Option<u64>) -> Vec<(&'static str, String)> {
+    fn exceeded(&self, measured: &Measurement<'_>, delta: Option<u64>) -> Vec<(Kind, String)> {
         let mut exceeded = Vec::new();
         let times = [("Delta", delta), ("The age of that read", measured.oldest().map(|sample| sample.age))];
         if let Some(limit) = self.age_ms
             && let Some((name, _)) = times.iter().find(|(_, time)| time.is_some_and(|time| self.is_too_old(time)))
         {
-            exceeded.push(("too-stale", format!("{name} exceeds the limit of {limit} ms.")));
+            exceeded.push((Kind::TooStale, format!("{name} exceeds the limit of {limit} ms.")));
         }
 
         // A small sample is a violation only if the missing reads could not make up for it.
@@ -117,7 +118,7 @@ impl Bounds {
             && self.is_too_often(measured.counts.stale, measured.counts.total().max(self.reads_min()))
         {
             let percent = f64::from(limit) / 1e4;
-            exceeded.push(("too-often-stale", format!("The share of stale reads exceeds the limit of {percent}%.")));
+            exceeded.push((Kind::TooOftenStale, format!("The share of stale reads exceeds the limit of {percent}%.")));
         }
         exceeded
     }
@@ -189,13 +190,13 @@ fn report_impossible(measured: Measurement<'_>, mut reads: Vec<&RegisterOp>) -> 
 
     let mut verdict = measured.verdict;
     verdict.violations = reads.len() as u64;
-    verdict.found("thin-air", reads.len() as u64);
+    verdict.found(Kind::ThinAir, reads.len() as u64);
     verdict.involve(reads[0].index);
     verdict.explanation.push(format!("{first}, but no write of that value had begun, or the write definitely failed."));
     verdict.because(Judgement::Violated, "No amount of staleness can explain that read.")
 }
 
-fn report_exceeded(measured: Measurement<'_>, exceeded: Vec<(&str, String)>) -> Verdict {
+fn report_exceeded(measured: Measurement<'_>, exceeded: Vec<(Kind, String)>) -> Verdict {
     let mut verdict = measured.verdict.clone();
     if let Some(oldest) = measured.oldest() {
         let read = describe_read(&measured, oldest.read);

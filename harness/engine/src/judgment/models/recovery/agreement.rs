@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use hearsay_checkers::Kind;
 use hearsay_checkers::gossip::{Differences, State, Update};
 
 use super::replay::Replay;
@@ -12,7 +13,7 @@ use crate::schedule::polls::{DIFFERENCE_AGE_MIN, setup};
 use crate::schedule::{Topic, checks_agreement};
 
 /// The kinds of violation to which the campaign's `converge_within` applies.
-pub(super) const CONVERGENCE_KINDS: [&str; 3] = ["replicas-differ", "missing-member", "former-member"];
+pub(super) const CONVERGENCE_KINDS: [Kind; 3] = [Kind::ReplicasDiffer, Kind::MissingMember, Kind::FormerMember];
 
 /// The percentage of lost time above which the repairs of sets and counters may fall behind.
 const STARVED_PERCENT: u64 = 10;

@@ -25,7 +25,7 @@ mod unread_keys;
 use std::ops::Range;
 use std::time::Duration;
 
-use hearsay_checkers::{FaultWindow, Judgement, OpIndex, Reason, Verdict};
+use hearsay_checkers::{FaultWindow, Judgement, Kind, OpIndex, Reason, Verdict};
 use hearsay_plan::Plan;
 use hearsay_plan::steps::Task;
 use hearsay_support::{NS_PER_MS, counted};
@@ -58,7 +58,7 @@ struct Calm<'a> {
 /// A way in which the cluster had not recovered.
 struct Damage<'a> {
     fault: &'a FaultWindow,
-    kind: &'static str,
+    kind: Kind,
     /// A clause that says what still failed.
     clause: String,
     /// The most frequent error.
@@ -176,7 +176,7 @@ impl<'r, 'a> Examination<'r, 'a> {
         let is_delayed = self.run.records.delays.covers(wait_end - self.limit / 2..wait_end, DISTURBING_PERCENT);
         Some(Damage {
             fault,
-            kind: "not-ready",
+            kind: Kind::NotReady,
             clause,
             error: None,
             operation: None,
@@ -268,7 +268,7 @@ pub(super) fn check(run: &Run<'_>) -> Option<Verdict> {
     }
 
     for damage in damages.iter().filter(|damage| damage.doubt.is_none()) {
-        if verdict.kinds.iter().all(|found| found.kind != damage.kind) {
+        if !verdict.has(damage.kind) {
             verdict.explanation.push(damage.describe(examination.plan));
         }
         verdict.found(damage.kind, 1);

@@ -1,6 +1,7 @@
 //! Finds that no write has succeeded since the faults. A refusal is a valid answer to an operation with a condition, but
 //! a cluster that gives no other answer has not shown its recovery.
 
+use hearsay_checkers::Kind;
 use hearsay_workloads::DataType;
 
 use super::{Damage, Doubt, Examination, outages};
@@ -26,7 +27,7 @@ pub(super) fn examine<'a>(examination: &Examination<'_, 'a>) -> Option<Damage<'a
     let has_stopped = last_success < if is_awaited { fault.to } else { first_fault };
     (has_stopped && writes.len() >= FAILURES_MIN).then(|| Damage {
         fault,
-        kind: "no-service",
+        kind: Kind::NoService,
         clause: format!("no write had succeeded since {}", seconds(last_success)),
         error: outages::most_frequent_error(writes.iter().copied()),
         operation: Some(writes[0].index),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_checkers::Kind;
 use hearsay_core::NodeId;
 
 use crate::record::{Attempt, Baseline, Tally};
@@ -180,10 +181,10 @@ impl<'a> Shortfall<'a> {
     /// Returns the kind of violation.
     pub(super) fn kind(&self) -> &'static str {
         match self {
-            Shortfall::Everything(_) => "no-service",
-            Shortfall::Nodes(_) => "unavailable-node",
-            Shortfall::Keys(..) => "unavailable-key",
-            Shortfall::Share(..) => "low-success",
+            Shortfall::Everything(_) => Kind::NoService,
+            Shortfall::Nodes(_) => Kind::UnavailableNode,
+            Shortfall::Keys(..) => Kind::UnavailableKey,
+            Shortfall::Share(..) => Kind::LowSuccess,
         }
     }
 
