@@ -514,3 +514,25 @@ fn a_duration_in_an_explanation_is_not_shifted_like_a_unix_timestamp() {
     let explanation = verdict.explanation.join(" ");
     assert!(explanation.contains("at 4.000 s (op 2), 3.000 seconds after the previous acquire"), "{explanation}");
 }
+
+#[test]
+fn a_release_and_a_new_acquire_without_replies_need_no_search() {
+    let lost = |process: u64, f: &str| ok(process, f, "{:client \"a\"}", "nil").replace(":ok", ":info");
+    let done = |process: u64, f: &str, owner: &str| {
+        let value = format!("{{:client {owner:?}}}");
+        ok(process, f, &value, &value)
+    };
+    let lines = [
+        done(0, "acquire", "a"),
+        lost(0, "release"),
+        done(1, "acquire", "b"),
+        done(1, "release", "b"),
+        lost(2, "acquire"),
+        done(3, "release", "a"),
+    ];
+    let case = Case { recording: Some(read(&lines.concat())), ..Case::default() };
+    let data = DataOptions { semaphore_permits: Some(1), ..DataOptions::default() };
+    let mut options = CheckOptions { data, ..CheckOptions::default() };
+    options.budget.steps_max = 0;
+    assert_eq!(judge(&case, &["semaphore"], &options).unwrap()[0].judgement, Judgement::Holds);
+}

@@ -4,5 +4,6 @@ mod agreement;
 mod applicable;
 mod declared_functions;
 mod fit;
+mod focus;
 mod lattice;
 mod stores;

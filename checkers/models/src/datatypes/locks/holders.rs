@@ -14,8 +14,9 @@
 //! - An indeterminate acquire has no effect unless a later successful release needs it. The lock
 //!   was then held briefly during that release ([`BriefHold`]), and must have been available.
 //! - An owner with unused operations of both kinds may have released and reacquired the lock during
-//!   a hold. Only the search ([`crate::datatypes::locks::search`]) can decide this case, or one in
-//!   which an owner's operations overlap.
+//!   a hold. A second analysis therefore assumes that a release took effect if its owner then tried
+//!   to acquire. If that does not explain the history, only the search
+//!   ([`crate::datatypes::locks::search`]) can decide. It also decides if an owner's operations overlap.
 
 use super::operations::{LockOperation, LockOperations};
 
@@ -108,21 +109,32 @@ struct OwnerHolds {
     overlaps: bool,
     /// Whether an owner may have released and reacquired the lock during a hold.
     may_reacquire: bool,
+    /// Whether an indeterminate release takes effect at once if the next operation of its owner is an acquire. The
+    /// analysis can then only prove that the rules hold.
+    releases_eagerly: bool,
 }
 
 /// Determines whether some order of the operations on one lock satisfies its rules.
 pub(super) fn analyze(lock_ops: &LockOperations<'_, '_>, rules: Rules) -> Analysis {
+    let analysis = analyze_holds(lock_ops, rules, OwnerHolds::default());
+    if !analysis.needs_search {
+        return analysis;
+    }
+    let eager = analyze_holds(lock_ops, rules, OwnerHolds { releases_eagerly: true, ..OwnerHolds::default() });
+    if eager.needs_search || eager.violations > 0 { analysis } else { eager }
+}
+
+fn analyze_holds(lock_ops: &LockOperations<'_, '_>, rules: Rules, mut owner_holds: OwnerHolds) -> Analysis {
     let mut by_owner: Vec<Vec<usize>> = vec![Vec::new(); lock_ops.owners.len()];
     for (at, op) in lock_ops.all.iter().enumerate() {
         by_owner[op.owner as usize].push(at);
     }
-    let mut owner_holds = OwnerHolds::default();
     for indices in &by_owner {
         owner_holds.add_owner(&lock_ops.all, indices, rules);
     }
 
     // At equal times releases sort first, so holds that only touch do not overlap.
-    let OwnerHolds { mut changes, brief_holds, examples, overlaps, may_reacquire } = owner_holds;
+    let OwnerHolds { mut changes, brief_holds, examples, overlaps, may_reacquire, .. } = owner_holds;
     changes.sort_by_key(|change| (change.at, lock_ops.all[change.by].acquires, change.by));
     let mut analysis = Analysis { violations: examples.len() as u64, examples, held_max: 0, needs_search: overlaps };
     analysis.examples.truncate(EXAMPLES_MAX);
@@ -195,10 +207,16 @@ impl OwnerHolds {
         // The number of indeterminate acquires that precede the owner's latest successful release.
         let mut acquires_before_release = 0;
 
-        for at in indices {
+        for (place, at) in indices.iter().enumerate() {
             let op = &all[*at];
             self.overlaps |= ended > op.began();
             let Some(end) = op.ended() else {
+                let precedes_acquire = indices.get(place + 1).is_some_and(|next| all[*next].acquires);
+                if self.releases_eagerly && !op.acquires && precedes_acquire && balance >= op.permits {
+                    balance -= op.permits;
+                    balances.push((op.began(), balance, *at));
+                    continue;
+                }
                 (if op.acquires { &mut acquires } else { &mut releases }).push(*at);
                 continue;
             };
