@@ -30,10 +30,10 @@ class Package:
 
 
 MODELS = ("datatypes", "registers", "transactions", "search", "cluster", "durability")
-CHECKER_TESTS = ("-p hearsay-checkers --lib", "-p hearsay-checkers-tests --test=all")
+CHECKER_TESTS = ("-p hearsay-models --lib", "-p hearsay-checkers-tests --test=all")
 PACKAGES = {
     "core": Package("hearsay-core", "node/core/src", (), ("-p hearsay-core --lib",), has_campaigns=True),
-    "checkers": Package("hearsay-checkers", "checkers/src", MODELS, CHECKER_TESTS, has_campaigns=False),
+    "checkers": Package("hearsay-models", "checkers/models/src", MODELS, CHECKER_TESTS, has_campaigns=False),
 }
 
 # The text of mutant.rs in the copy of the package.

@@ -20,6 +20,7 @@ mod expectation;
 #[expect(missing_docs, reason = "each key contains its description")]
 pub mod keys;
 mod level;
+pub mod libraries;
 mod membership;
 mod publish;
 mod register;

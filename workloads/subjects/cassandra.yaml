@@ -84,9 +84,10 @@ setup:
     - "{addresses}"
     - "{replication}"
     - read_repair = '{read_repair}' AND speculative_retry = '{speculative_retry}' AND gc_grace_seconds = {gc_grace_seconds}
+    - "{schema}"
 setup_within: 3m
 stop_timeout: 30s
-client: {program: [python3, "{scripts}/cassandra_client.py", "{data}", "{timestamps}"], shared: true}
+client: {program: [python3, "{scripts}/cassandra_client.py", "{data}", "{timestamps}", "{schema}"], shared: true}
 faults:
   repair: {inject: [python3, "{scripts}/cassandra_node.py", repair, "{repair}"], purpose: repair, timeout: 1m}
   flush: {inject: [python3, "{scripts}/cassandra_node.py", flush], purpose: maintenance}

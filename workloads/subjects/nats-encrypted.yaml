@@ -1,7 +1,7 @@
 # The `nats` subject with encryption at rest. The key protects only test data.
 subject: nats-encrypted
+extends: nats
 about: One NATS JetStream server that encrypts its stream
-nodes: 1
 start: [nats-server, "--addr={address}", --port=4222, -c, "{files}/nats.conf"]
 files:
   nats.conf: |
@@ -9,8 +9,3 @@ files:
       store_dir: "{data}"
       key: "hearsay"
     }
-ready: {tcp: "{address}:4222"}
-client: nats
-promises: {set: set-full, log: log}
-version: [nats-server, --version]
-install: sudo apt install nats-server

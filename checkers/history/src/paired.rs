@@ -76,6 +76,7 @@ impl<'r> History<'r> {
     }
 
     /// Returns the number of operations or transactions.
+    #[expect(clippy::len_without_is_empty, reason = "no model asks whether a history is empty")]
     pub fn len(&self) -> usize {
         self.only_transactions.map_or(self.pairs.len(), |only| only.transactions().len())
     }

@@ -30,6 +30,7 @@ pub struct ImportOptions {
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug)]
+#[non_exhaustive]
 pub struct Settings {
     /// The format, and whether values are pairs of a key and a value.
     pub options: ImportOptions,

@@ -347,10 +347,8 @@ mod tests {
 
     use super::{Linearizability, PassSettings, pass};
     use crate::stream::events::{Events, RegisterEvent};
-    use hearsay_history::History;
+    use crate::{Case, Judgement, judge};
     use hearsay_history::event::{Event, EventType, Function, ProcessId, RunHistory};
-    use hearsay_models::registers::reads_from::Graph;
-    use hearsay_models::registers::zones::zones_by_key;
 
     impl Events for Vec<Event> {
         type Error = Infallible;
@@ -430,11 +428,8 @@ mod tests {
     }
 
     fn is_linearizable(events: &[Event]) -> bool {
-        let history = History::of_run(&RunHistory::from_events(events.to_vec()).unwrap());
-        let registers = history.registers().unwrap();
-        let graph = Graph::new(registers);
-        let zones = || zones_by_key(registers, &graph.nodes, &graph.impossible);
-        graph.impossible.is_empty() && zones().iter().all(|zones| zones.is_strictly_atomic())
+        let case = Case { history: RunHistory::from_events(events.to_vec()).unwrap(), ..Case::default() };
+        judge(&case, &["linearizable"], &Default::default()).unwrap()[0].judgement != Judgement::Violated
     }
 
     /// Builds a linearizable history in which clients take turns writing and reading one register.

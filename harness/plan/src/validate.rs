@@ -174,7 +174,7 @@ impl Plan {
 
     /// Checks that every expected verdict names a checker of the workload.
     fn validate_expectations(&self, problems: &mut Problems) {
-        let has_client_program = self.subject.as_ref().is_some_and(|subject| subject.client.program().is_some());
+        let has_client_program = self.subject.as_ref().is_some_and(|subject| subject.client.is_user_defined());
         if self.workload.name() == "custom" && !has_client_program {
             problems.add("the `custom` workload needs a subject with a client program".to_owned());
         }

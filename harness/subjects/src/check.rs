@@ -182,7 +182,7 @@ async fn test_promises(first: &Plan, others: &[Plan], cluster: &Cluster) -> Resu
         let workload = &plan.workload;
         // A system may refuse to store another data type under the same key.
         let key = if *workload == first.workload { KEY.to_owned() } else { format!("{KEY}-{}", workload.name()) };
-        let has_local_reads = plan.has_local_reads() && subject.client.program().is_some();
+        let has_local_reads = plan.has_local_reads() && subject.client.is_user_defined();
         write_and_read(cluster, workload, &key, has_local_reads).await.map_err(|trouble| Trouble {
             message: format!("in the `{}` workload, {}", workload.name(), trouble.message),
             ..trouble

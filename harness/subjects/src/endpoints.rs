@@ -21,6 +21,8 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
+use crate::clients::postgres_tables::Tables;
+
 /// The timeout for a TCP connection. It is shorter than the usual timeout for an operation, so that
 /// an operation on an unreachable node fails instead of being indeterminate.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_000);
@@ -37,6 +39,8 @@ pub struct Endpoints {
     options: Option<Arc<ConfiguredClient>>,
     password: Option<Secret>,
     settings: Arc<Settings>,
+    /// The user's own tables, if the subject has `statements`.
+    pub(crate) tables: Option<Arc<Tables>>,
     pub(crate) zones: Arc<Zones>,
     /// Set once a client has created the stream that holds the workload's data.
     pub(crate) is_initialized: Arc<OnceLock<()>>,
@@ -59,6 +63,7 @@ impl Endpoints {
             initial_members: nodes.len(),
             options: None,
             password: None,
+            tables: None,
             settings: Arc::default(),
             zones: Arc::default(),
             is_initialized: Arc::default(),
@@ -75,6 +80,10 @@ impl Endpoints {
     /// Adds the workload's settings, some of which the clients implement.
     pub(crate) fn with_settings(self, settings: &Settings) -> Endpoints {
         Endpoints { settings: Arc::new(settings.clone()), ..self }
+    }
+
+    pub(crate) fn with_tables(self, tables: Option<Tables>) -> Endpoints {
+        Endpoints { tables: tables.map(Arc::new), ..self }
     }
 
     pub(crate) fn with_zones(self, zones: &Zones) -> Endpoints {

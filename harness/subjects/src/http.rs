@@ -3,13 +3,22 @@
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{AUTHORIZATION, HeaderValue};
+use hyper::header::{AUTHORIZATION, HOST, HeaderValue};
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
 /// The maximum size of a response body, or of one line of a streamed body, in bytes.
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
+
+/// The reason why a request has no complete response.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ExchangeError {
+    #[error("not-sent: {0}")]
+    NotSent(String),
+    #[error("{0}")]
+    NoResponse(String),
+}
 
 /// An open connection.
 #[derive(Debug)]
@@ -60,6 +69,25 @@ impl Http {
     pub(crate) async fn lines(&mut self, path: &str, body: Vec<u8>) -> Result<Lines, String> {
         let response = self.send(path, Some(body)).await?;
         Ok(Lines { body: response.into_body(), buffer: Vec::new() })
+    }
+
+    /// Sends a request whose URI is a path. Returns the status and the body of the response.
+    pub(crate) async fn exchange(
+        &mut self,
+        mut request: Request<Full<Bytes>>,
+    ) -> Result<(StatusCode, Bytes), ExchangeError> {
+        let not_sent = |error: hyper::Error| ExchangeError::NotSent(error.to_string());
+        if let Ok(host) = HeaderValue::from_str(&self.host) {
+            request.headers_mut().entry(HOST).or_insert(host);
+        }
+        self.sender.ready().await.map_err(not_sent)?;
+        let response = self.sender.try_send_request(request).await.map_err(|mut error| match error.take_message() {
+            Some(_) => not_sent(error.into_error()),
+            None => ExchangeError::NoResponse(error.into_error().to_string()),
+        })?;
+        let status = response.status();
+        let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await;
+        Ok((status, body.map_err(|error| ExchangeError::NoResponse(error.to_string()))?.to_bytes()))
     }
 
     async fn send(&mut self, path: &str, body: Option<Vec<u8>>) -> Result<Response<Incoming>, String> {

@@ -5,6 +5,7 @@ use std::sync::{Mutex, PoisonError};
 
 use hearsay_checkers::export;
 use hearsay_checkers::record::Datum;
+use hearsay_plan::subject::Levels;
 use hearsay_workloads::{Action, CustomSpec, DELETE_RANGE, DataOperation, Level, WorkloadSpec};
 use serde_json::Value;
 
@@ -155,6 +156,12 @@ impl Request {
     /// Returns the data type that a client program receives.
     pub(crate) fn data_name(&self) -> &'static str {
         if self.is_custom() { CUSTOM } else { self.data }
+    }
+
+    /// Returns the name of the level, which may be one of the subject's own `levels`.
+    pub(crate) fn level_name(&self, levels: &Levels) -> String {
+        let selected = if self.is_read() { levels.read_level() } else { levels.write_level() };
+        self.step_level.or(selected).map_or_else(|| self.level.to_string(), str::to_owned)
     }
 
     /// Returns whether a node may respond from its local, possibly stale data.

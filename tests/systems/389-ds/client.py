@@ -13,7 +13,8 @@ from typing import Any
 
 import ldap  # type: ignore[import-not-found]
 from admin import SUFFIX, add, connect
-from client_protocol import Corrupt, Failed, Request, Unsupported, parse_stored, serve  # type: ignore[import-not-found]
+from hearsay import Corrupt, Failed, Request, Unsupported, serve
+from stored_values import parse_stored  # type: ignore[import-not-found]
 
 ATTRIBUTE, DELETE = sys.argv[1:]
 TIMEOUT_SECONDS = 1.8

@@ -1,8 +1,9 @@
 """The client of the `cassandra` subject.
 
-    cassandra_client.py DATA_DIRECTORY client|server
+    cassandra_client.py DATA_DIRECTORY client|server [SCHEMA_FILE]
 
-The first argument is the data directory of one node, and the second is the source of the timestamps.
+The first argument is the data directory of one node, and the second is the source of the timestamps. A request with a
+statement runs that statement on the user's tables.
 
 A register is a row. The keys with the same text before a `/` share a partition, so the scan of a group
 reads one partition, and a range delete is a range tombstone. A set is a partition with a row for each element.
@@ -21,7 +22,15 @@ from cassandra.connection import ConnectionException  # type: ignore[import-unty
 from cassandra.metadata import Murmur3Token  # type: ignore[import-untyped]
 from cassandra.protocol import ErrorMessage  # type: ignore[import-untyped]
 from cassandra_sessions import NODE_LOCAL, Sessions
-from client_protocol import Failed, Request, Unsupported, parse_stored, serve
+from cassandra_tables import (
+    is_conditional,
+    keyspace_name,
+    parameter,
+    read_schema,
+    values_of,
+)
+from hearsay import Failed, Request, Unsupported, serve
+from stored_values import parse_stored
 
 ERRORS = (ConnectionException, DriverException, ErrorMessage, NoHostAvailable)
 # The level at which a lightweight transaction commits.
@@ -45,20 +54,23 @@ def partition_of(key: str) -> str:
 
 
 class Client:
-    def __init__(self, disks: Path, has_timestamps: bool) -> None:
+    def __init__(self, disks: Path, has_timestamps: bool, keyspace: str | None) -> None:
         self._disks = disks
-        self._sessions = Sessions(TIMEOUT_SECONDS, has_timestamps)
+        self._sessions = Sessions(TIMEOUT_SECONDS, has_timestamps, keyspace)
         # For each node, the time at which it was asked for the ring of its data center, and the result.
         self._rings: dict[str, tuple[float, list[tuple[int, bool]], int]] = {}
 
     def handle(self, request: Request) -> object:
+        if request.statement:
+            return self._run_statement(request)
         row = (partition_of(request.key), request.key)
         stored = json.dumps(request.value)
         match request.data, request.op:
             case "register", "read":
                 return self._read(request.address, row, level_of(request))
             case "register", "read-local":
-                return self._read(request.address, row, NODE_LOCAL) if self._is_replica(request.address, row[0]) else "not-a-replica"
+                is_replica = self._is_replica(request.address, row[0].encode())
+                return self._read(request.address, row, NODE_LOCAL) if is_replica else "not-a-replica"
             case "register", "scan":
                 return self._scan(request)
             case "register", "write":
@@ -85,6 +97,32 @@ class Client:
                 raise Unsupported(request)
         return None
 
+    def _run_statement(self, request: Request) -> object:
+        prepared = self._sessions.prepare(request.address, request.statement)
+        try:
+            statement = prepared.bind([parameter(request, column.name, column.type) for column in prepared.column_metadata])
+        except TypeError as error:
+            raise Failed(f"not-sent: {error}") from error
+
+        if request.op in ("read", "read-local"):
+            if request.op == "read-local" and not self._is_replica(request.address, statement.routing_key):
+                return "not-a-replica"
+            level = NODE_LOCAL if request.op == "read-local" else level_of(request)
+            values = values_of(self._sessions.execute(request.address, statement, consistency_level=level))
+            if request.data == "register" and len(values) > 1:
+                raise Failed(f"the statement `register.read` returned {len(values)} values; add `LIMIT 1`")
+            if request.data == "counter":
+                return sum(map(int, values))
+            return values if request.data == "set" else next(iter(values), None)
+
+        if is_conditional(request.statement):
+            self._transact(request, statement, ())
+        elif request.op == "cas" or level_of(request) in COMMIT_LEVELS:
+            raise Failed(f"not-sent: the statement `{request.data}.{request.op}` needs an `IF` to be a lightweight transaction")
+        else:
+            self._change(request, statement, ())
+        return None
+
     def _read(self, address: str, row: tuple[str, str], level: int) -> object:
         query = "SELECT value FROM hearsay.registers WHERE part = %s AND key = %s"
         rows = self._sessions.execute(address, query, row, consistency_level=level)
@@ -109,7 +147,7 @@ class Client:
         else:
             self._change(request, query, values)
 
-    def _change(self, request: Request, query: str, values: tuple[object, ...]) -> None:
+    def _change(self, request: Request, query: Any, values: tuple[object, ...]) -> None:
         level = level_of(request)
         try:
             self._sessions.execute(request.address, query, values, consistency_level=COMMIT_LEVELS.get(level, level))
@@ -117,7 +155,7 @@ class Client:
             # The coordinator counts the live replicas before it sends the write.
             raise Failed(f"Unavailable: {error.alive_replicas} of {error.required_replicas} replicas") from error
 
-    def _transact(self, request: Request, query: str, values: tuple[object, ...]) -> None:
+    def _transact(self, request: Request, query: Any, values: tuple[object, ...]) -> None:
         """Runs a lightweight transaction. Even `Unavailable` is indeterminate, because it can come from the commit."""
         level = level_of(request)
         serial = level if level in COMMIT_LEVELS else ConsistencyLevel.SERIAL
@@ -126,7 +164,7 @@ class Client:
         if not rows[0].applied:
             raise Failed("precondition-failed")
 
-    def _is_replica(self, address: str, partition: str) -> bool:
+    def _is_replica(self, address: str, partition: bytes | None) -> bool:
         """Walks the ring of the node's data center, as the node knows it."""
         asked, ring, replicas = self._rings.get(address, (0.0, [], 0))
         if not ring or time.monotonic() > asked + RING_LIFE_SECONDS:
@@ -137,7 +175,9 @@ class Client:
             [keyspace] = self._sessions.execute(address, "SELECT replication FROM system_schema.keyspaces WHERE keyspace_name = 'hearsay'")
             replicas = int(keyspace.replication.get(own.data_center, 0))
             self._rings[address] = (time.monotonic(), ring, replicas)
-        token = Murmur3Token.hash_fn(partition.encode())
+        if partition is None and replicas < len(ring):
+            raise Failed("not-sent: to find the replicas of a row, bind `:key` to every column of the partition key")
+        token = Murmur3Token.hash_fn(partition or b"")
         return any(is_own for _, is_own in sorted(ring, key=lambda member: member[0] < token)[:replicas])
 
     def _pending_work(self, request: Request) -> dict[str, int]:
@@ -165,8 +205,10 @@ def main() -> None:
     # The driver would log every broken connection.
     logging.getLogger("cassandra").setLevel(logging.CRITICAL)
     match sys.argv[1:]:
-        case [data, "client" | "server" as timestamps]:
-            serve(Client(Path(data).parent, timestamps == "client").handle, errors=ERRORS)
+        case [data, "client" | "server" as timestamps, *schema]:
+            statements = read_schema("".join(schema))
+            keyspace = keyspace_name(statements[-1].keyspace) if statements else None
+            serve(Client(Path(data).parent, timestamps == "client", keyspace).handle, errors=ERRORS)
         case _:
             sys.exit(__doc__)
 

@@ -24,22 +24,14 @@ from typing import Literal
 from urllib.parse import quote
 
 import ldap3
-from client_protocol import (
-    Corrupt,
-    Failed,
-    Indeterminate,
-    Request,
-    Unsupported,
-    element_name,
-    parse_stored,
-    serve,
-)
+from hearsay import Corrupt, Failed, Indeterminate, Request, Unsupported, serve
 from ldap3.core.exceptions import LDAPException
 from ldap3.core.results import (
     RESULT_ENTRY_ALREADY_EXISTS,
     RESULT_NO_SUCH_OBJECT,
     RESULT_SUCCESS,
 )
+from stored_values import element_name, parse_stored
 
 SUFFIX = "cn=hearsay"
 ADMIN, PASSWORD = f"cn=admin,{SUFFIX}", "hearsay"

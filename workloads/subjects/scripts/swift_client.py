@@ -13,8 +13,9 @@ import sys
 from urllib.parse import quote
 
 import swift_ring
-from client_protocol import Indeterminate, Request, Unsupported, parse_stored, serve
+from hearsay import Indeterminate, Request, Unsupported, serve
 from http_request import ERRORS, Response, send
+from stored_values import parse_stored
 
 ACCOUNT = "/hearsay"
 CONTAINER = f"{ACCOUNT}/registers"

@@ -71,6 +71,7 @@ impl List {
     }
 
     /// Returns the number of elements.
+    #[expect(clippy::len_without_is_empty, reason = "no model asks whether a list is empty")]
     pub fn len(self) -> u32 {
         self.len
     }

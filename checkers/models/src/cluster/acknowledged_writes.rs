@@ -30,7 +30,7 @@ use hearsay_history::util::text::{counted, format_value, listed};
 
 /// The `acknowledged-writes` model.
 pub(crate) const CHECKER: Checker = Checker {
-    name: "acknowledged-writes",
+    name: crate::gossip::ACKNOWLEDGED_WRITES,
     meaning: "No acknowledged write or delete is lost: the final value of each key is not older than any \
         acknowledged write or delete of that key.",
     source: "Kingsbury, Jepsen: lost updates",
@@ -47,6 +47,8 @@ struct Observation {
     description: String,
     /// The final read, if the observation comes from a single read.
     operation: Option<OpIndex>,
+    /// The last final read, if the observation combines them.
+    witness: Option<OpIndex>,
 }
 
 /// Compares the final values of every key with the key's acknowledged writes and deletes.
@@ -113,6 +115,17 @@ pub fn check(case: &Case, options: &CheckOptions, facts: &Facts<'_>) -> Verdict 
     check_keys(case, options, facts, &final_reads_by_key, writes, deletes, verdict)
 }
 
+/// Returns a node for each key whose final reads through that node all went unanswered.
+fn silent_nodes(case: &Case) -> BTreeMap<&str, &str> {
+    let (Some(from), None) = (final_reads_start(case), &case.final_state) else { return BTreeMap::new() };
+    let mut has_answered: BTreeMap<(&str, &str), bool> = BTreeMap::new();
+    for read in case.history.operations.iter().filter(|read| read.f == Function::Read && read.invoked >= from) {
+        let node = read.node.as_deref().unwrap_or("a node");
+        *has_answered.entry((&read.key, node)).or_default() |= read.outcome == Outcome::Ok;
+    }
+    has_answered.into_iter().filter(|(_, has_answered)| !has_answered).map(|(reader, _)| reader).collect()
+}
+
 /// Completes the verdict for a final state with siblings.
 fn check_siblings(case: &Case, state: &FinalState, facts: &Facts<'_>, mut verdict: Verdict) -> Verdict {
     let (wrong, counts) = siblings::find_wrong_siblings(&case.history, state, facts, true);
@@ -147,6 +160,8 @@ fn check_keys(
     let mut lost_writes = 0;
     let mut superseded = 0;
     let mut ambiguity = None;
+    let silent = silent_nodes(case);
+    let mut unobserved = None;
     let mut first_loss: Option<(LostChange, Observation)> = None;
     for key in &final_keys(case, &histories) {
         let Some(history) = key.history else { continue };
@@ -166,6 +181,12 @@ fn check_keys(
                 ..WriteOrder::new(facts)
             };
             let report = find_lost_changes(history, &observation.values, &order);
+            if let Some(node) = silent.get(key.key)
+                && !report.lost.is_empty()
+            {
+                unobserved.get_or_insert((key.key, node));
+                continue;
+            }
             if report.lost.len() as u64 > lost_on_key {
                 lost_on_key = report.lost.len() as u64;
                 kinds_on_key = report.lost.iter().map(|lost| lost.kind).collect();
@@ -195,12 +216,18 @@ fn check_keys(
             Some(_) => lost.explain_read(&observation.description),
             None => lost.explain_stored(&observation.description),
         };
-        for operation in lost.operations.into_iter().chain(observation.operation) {
+        for operation in lost.operations.into_iter().chain(observation.operation).chain(observation.witness) {
             verdict.involve(operation);
         }
         return verdict;
     }
 
+    if let Some((key, node)) = unobserved {
+        let reason = format!(
+            "No final read of {key} through {node} succeeded, and a write that seems lost may be stored there."
+        );
+        return verdict.unknown(Reason::NotObserved, reason);
+    }
     if let Some(message) = ambiguity {
         return verdict.unknown(Reason::Ambiguous, message);
     }
@@ -231,7 +258,12 @@ fn collect_observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operati
         if !values.is_empty() {
             let description: Vec<String> = values.iter().map(|values| format_value(*values)).collect();
             let description = format!("the final reads returned {}", listed(&description));
-            observations.push(Observation { values, description, operation: None });
+            observations.push(Observation {
+                values,
+                description,
+                operation: None,
+                witness: final_reads.last().map(|read| read.index),
+            });
         }
         return observations;
     };
@@ -243,7 +275,7 @@ fn collect_observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operati
     }
     values.sort_unstable();
     values.dedup();
-    observations.push(Observation { values, description: key.describe_holders(), operation: None });
+    observations.push(Observation { values, description: key.describe_holders(), operation: None, witness: None });
 
     if state.converged_after.is_some() {
         observations.extend(reads.map(|read| Observation {
@@ -255,6 +287,7 @@ fn collect_observations(case: &Case, key: &FinalKey<'_>, final_reads: &[&Operati
                 read.index
             ),
             operation: Some(read.index),
+            witness: None,
         }));
     }
     observations

@@ -32,6 +32,8 @@ pub use crate::cluster::facts::{Facts, Outage};
 pub const BROADCAST: &str = "broadcast";
 /// The name of the model in which all nodes end with the same state.
 pub const CONVERGENCE: &str = "convergence";
+/// The name of the model that looks for lost writes in the final values.
+pub const ACKNOWLEDGED_WRITES: &str = "acknowledged-writes";
 const MEMBERSHIP: &str = "membership";
 
 #[cfg(test)]

@@ -37,7 +37,7 @@ fn hash_subject(mut subject: Subject, campaign_file: &Path) -> String {
         subject.folder = relative.to_owned();
     }
     subject.about.clear();
-    subject.forget_secret_files();
+    subject.forget_location();
 
     // A subject that cannot be serialized cannot be run either.
     let mut stored = serde_json::to_value(subject).unwrap_or_default();

@@ -14,13 +14,15 @@ use super::models::preload::preload_note;
 use super::models::{OPPORTUNITIES_PREFIX, check, is_of_clients, is_vacuous, properties, uses_write_order};
 use super::{Findings, Run};
 use crate::record::semantics::sessions::clients;
-use crate::record::{NOTE_PREFIX, Span};
+use crate::record::{NOTE_PREFIX, ReplyError, Span};
 use crate::report::JudgedVerdict;
 
 /// The number of operations that a sentence lists.
 const LISTED_MAX: usize = 12;
 /// The number of a key's last changes that explain why its replicas differ.
 const CHANGES_MAX: usize = 4;
+/// The number of operations that a client program must have abandoned for a note.
+const CLIENT_EXITS_MIN: usize = 3;
 
 const SINGLE_APPEND_NOTE: &str = "Each transaction had at most one append and used no key twice, because the client \
     program supports no other transactions. See `transactions` in the subject keys.";
@@ -53,6 +55,7 @@ pub(crate) fn explain(run: &Run<'_>, findings: &mut Findings) {
     let notes = [
         (plan.subject.is_some() && !plan.expect.is_empty() && checks_no_model).then(|| no_model.to_owned()),
         lacks_driver.then(|| "no driver generated load, because the workload has no `run`".to_owned()),
+        dying_client_note(run),
         run.facts.assertions.note(),
         run.facts.preload.as_ref().and_then(preload_note),
     ];
@@ -61,6 +64,16 @@ pub(crate) fn explain(run: &Run<'_>, findings: &mut Findings) {
         findings.notes.extend(super::degradation::notes(run));
     }
     findings.notes.extend(overload_note(run, findings));
+}
+
+/// Describes a client program that keeps ending. Its operations are indeterminate, so they can hide a violation.
+fn dying_client_note(run: &Run<'_>) -> Option<String> {
+    let errors = Vec::from_iter(run.spans().iter().filter_map(|span| span.error_of(ReplyError::ClientEnded)));
+    let first = errors.first()?;
+    let operations = run.spans().len();
+    (errors.len() >= CLIENT_EXITS_MIN).then(|| {
+        format!("{} of {operations} operations are indeterminate because of the client program: {first}", errors.len())
+    })
 }
 
 pub(crate) fn overload_note(run: &Run<'_>, findings: &Findings) -> Option<String> {
@@ -142,7 +155,7 @@ pub(crate) fn add_note(verdict: &mut Verdict, note: &str) {
 
 fn has_list_program(plan: &Plan) -> bool {
     plan.workload.data_type() == Some(DataType::ListAppend)
-        && plan.subject.as_ref().is_some_and(|it| it.client.program().is_some())
+        && plan.subject.as_ref().is_some_and(|it| it.client.is_user_defined())
 }
 
 /// Returns whether the plan has general transactions, but the clients sent only single appends.

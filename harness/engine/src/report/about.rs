@@ -1,7 +1,7 @@
 //! Describes the cluster and the workload of a run in one line.
 
 use hearsay_plan::Plan;
-use hearsay_workloads::WorkloadSpec;
+use hearsay_workloads::{Level, WorkloadSpec};
 
 use crate::schedule::{Topic, format_ends};
 
@@ -39,12 +39,15 @@ pub fn about(plan: &Plan) -> String {
         }
     };
 
-    let levels = format!("read level {read_level}, write level {write_level}");
+    let levels = has_levels(plan).then(|| format!("read level {read_level}, write level {write_level}"));
     let clients = counted(load.clients as usize, "client");
     let operations = |noun| counted(plan.operations.len(), noun);
     let faults = counted(plan.faults.len(), "fault");
     let workload = match &plan.workload {
-        _ if plan.is_scenario() => format!("{levels}; {}, {faults}{planted}", counted(plan.steps.len(), "step")),
+        _ if plan.is_scenario() => {
+            let levels = levels.map(|levels| format!("{levels}; ")).unwrap_or_default();
+            format!("{levels}{}, {faults}{planted}", counted(plan.steps.len(), "step"))
+        }
         WorkloadSpec::Membership(spec) => {
             format!("views polled every {} ms; {faults}{planted}{drawn}", spec.interval_ms)
         }
@@ -57,10 +60,18 @@ pub fn about(plan: &Plan) -> String {
         }
         _ => {
             let keys = counted(load.keys as usize, "key");
-            format!("{clients}, {keys}, {levels}; {}, {faults}{planted}{drawn}", operations("operation"))
+            let levels = levels.map(|levels| format!(", {levels}")).unwrap_or_default();
+            format!("{clients}, {keys}{levels}; {}, {faults}{planted}{drawn}", operations("operation"))
         }
     };
     format!("{system}; {workload}{}", describe_shape(plan))
+}
+
+/// Returns whether the levels say anything: the system defines some, or the campaign has chosen one.
+fn has_levels(plan: &Plan) -> bool {
+    let Some(subject) = &plan.subject else { return true };
+    let is_named = subject.levels.read_level().or(subject.levels.write_level()).is_some();
+    is_named || [plan.workload.read_level(), plan.workload.write_level()] != [Level::Quorum; 2]
 }
 
 /// Names the settings that the seed has changed, if the campaign varies.

@@ -54,13 +54,15 @@ impl Onset {
         let faults = all.iter().filter(|fault| self.faults.contains(&fault.id));
         let (earlier, others): (Vec<_>, Vec<_>) = faults.partition(|it| it.to.is_some_and(|to| to < self.from));
         let (later, active): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.from > Some(self.to));
+        let healed =
+            earlier.first().map(|fault| format!(" Healed just before: {}.", describe(fault))).unwrap_or_default();
         match (active.len(), earlier.first(), later.first()) {
-            (1, ..) => format!("Fault at that time: {}.", describe(active[0])),
+            (1, ..) => format!("Fault at that time: {}.{healed}", describe(active[0])),
             (2.., ..) => {
                 let listed = Vec::from_iter(active.iter().take(LISTED_MAX).map(|fault| describe(fault))).join("; ");
                 let rest = active.len().checked_sub(LISTED_MAX).filter(|count| *count > 0);
                 let rest = rest.map(|count| format!("; and {count} more")).unwrap_or_default();
-                format!("Faults in that period: {listed}{rest}.")
+                format!("Faults in that period: {listed}{rest}.{healed}")
             }
             (0, None, None) => "No fault had begun by then.".to_owned(),
             (0, earlier, later) => {

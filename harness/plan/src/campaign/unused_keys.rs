@@ -240,6 +240,13 @@ impl Audit<'_> {
 
     /// Checks that a built-in client supports the workload, its settings and its checkers.
     fn check_built_in_client(&mut self, subject: &Subject) {
+        let name = self.campaign.workload.name();
+        if !subject.statements.is_empty() && !subject.statements.can_run(name) {
+            let message = format!("the subject lacks the statements of the `{name}` workload");
+            let help =
+                "add them to `statements`, which can describe `register`, `cas`, `rw-register`, `set` and `counter`";
+            return self.refuse(&["workload", "*"], &message, help);
+        }
         let Some(Capabilities { client, workloads, features }) = subject.client.built_in().and_then(Capabilities::of)
         else {
             return;

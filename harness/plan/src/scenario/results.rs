@@ -95,7 +95,7 @@ impl Plan {
         let examines_reads = |model: &String| {
             hearsay_checkers::find(model).is_some() && !matches!(model.as_str(), "convergence" | "availability")
         };
-        let has_program = self.subject.as_ref().is_some_and(|subject| subject.client.program().is_some());
+        let has_program = self.subject.as_ref().is_some_and(|subject| subject.client.is_user_defined());
         self.abilities().keeps_siblings || (has_program && !self.expect.keys().any(examines_reads))
     }
 

@@ -354,7 +354,7 @@ impl<'a> State<'a> {
         }
         match &self.plan.subject {
             Some(subject) => require(
-                subject.client.program().is_some(),
+                subject.client.is_user_defined(),
                 || format!("`{name}` needs a client program"),
                 "ask the node with a `check` step",
             )?,

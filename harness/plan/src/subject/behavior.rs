@@ -156,7 +156,11 @@ impl Subject {
 
     /// Returns the declared effect of deleting a register.
     pub fn deletes(&self) -> Option<Deletes> {
-        self.levels.behavior.deletes
+        let lacks_delete = match &self.client {
+            super::Client::Http(http) => http.operation("register", "delete").is_none(),
+            _ => !self.statements.is_empty() && self.statements.get("register", "delete").is_none(),
+        };
+        if lacks_delete { Some(Deletes::Unsupported) } else { self.levels.behavior.deletes }
     }
 }
 

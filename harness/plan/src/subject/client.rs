@@ -9,10 +9,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::password::PasswordSource;
 use super::secrets::Secret;
-use super::{Command, MaelstromNetwork};
+use super::{Command, HttpClient, MaelstromNetwork};
 
-const ALLOWED: &str =
-    "the name of a client, {name: ...}, {program: [...]}, {program: [...], shared: true} or {maelstrom: {...}}";
+const ALLOWED: &str = "the name of a client, {name: ...}, {program: [...]}, {program: [...], shared: true}, {http: {...}} or {maelstrom: {...}}";
 
 /// The client through which Hearsay talks to a subject.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -21,6 +20,8 @@ pub enum Client {
     /// Maelstrom's node protocol. The nodes exchange JSON lines on standard input and output, and
     /// the harness routes the messages.
     Maelstrom(MaelstromNetwork),
+    /// One HTTP request for each operation.
+    Http(HttpClient),
     /// A program that reads JSON requests from standard input and writes JSON responses to standard
     /// output, one per line.
     #[serde(untagged)]
@@ -85,8 +86,14 @@ impl Client {
     pub fn program(&self) -> Option<&Command> {
         match self {
             Client::Program { command, .. } => Some(command),
-            Client::Maelstrom(_) | Client::BuiltIn(_) | Client::Configured(_) => None,
+            Client::Maelstrom(_) | Client::Http(_) | Client::BuiltIn(_) | Client::Configured(_) => None,
         }
+    }
+
+    /// Returns whether the user defines the operations, in a program or as HTTP requests. Such a client can have any
+    /// operation and any level.
+    pub fn is_user_defined(&self) -> bool {
+        matches!(self, Client::Program { .. } | Client::Http(_))
     }
 
     /// Returns the environment variable that `password_env` names.
@@ -102,7 +109,7 @@ impl Client {
         match self {
             _ if !self.exists() => None,
             Client::BuiltIn(name) | Client::Configured(ConfiguredClient { name, .. }) => Some(name),
-            Client::Maelstrom(_) | Client::Program { .. } => None,
+            Client::Maelstrom(_) | Client::Http(_) | Client::Program { .. } => None,
         }
     }
 }
@@ -131,6 +138,7 @@ struct Keys {
     #[serde(default)]
     shared: bool,
     maelstrom: Option<MaelstromNetwork>,
+    http: Option<HttpClient>,
 }
 
 impl<'de> Visitor<'de> for NameOrMap {
@@ -148,8 +156,19 @@ impl<'de> Visitor<'de> for NameOrMap {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Client, A::Error> {
-        let Keys { name, port, user, password, password_env, password_from, database, program, shared, maelstrom } =
-            Keys::deserialize(MapAccessDeserializer::new(map))?;
+        let Keys {
+            name,
+            port,
+            user,
+            password,
+            password_env,
+            password_from,
+            database,
+            program,
+            shared,
+            maelstrom,
+            http,
+        } = Keys::deserialize(MapAccessDeserializer::new(map))?;
         let mut sources = (password.map(PasswordSource::Literal).into_iter())
             .chain(password_env.map(PasswordSource::Variable))
             .chain(password_from.map(PasswordSource::SubjectFile));
@@ -158,6 +177,12 @@ impl<'de> Visitor<'de> for NameOrMap {
             return Err(Error::custom("`client` can have only one of `password`, `password_env` and `password_from`"));
         }
         let has_options = port.is_some() || user.is_some() || password.is_some() || database.is_some();
+        if let Some(http) = http {
+            if has_options || name.is_some() || program.is_some() || shared || maelstrom.is_some() {
+                return Err(Error::custom("`http` must be the only key of `client`"));
+            }
+            return Ok(Client::Http(http));
+        }
         match (name, program, shared, maelstrom) {
             (Some(name), None, false, None) if !has_options => self.visit_str(&name),
             (Some(name), None, false, None) if name != "maelstrom" => {

@@ -21,6 +21,10 @@ const CONDITIONS: Shape = Shape::Dictionary("role", &Shape::Word(&["started", "r
 pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("subject", NAME, required, "The name of the system under test."),
     key!("about", Shape::Scalar, unset "no description", "One sentence that describes the system."),
+    key!("extends", Shape::Text("subject"), unset "nothing is inherited",
+        "A shipped subject, or the path of a file, from which this subject [inherits its keys](subjects.md#extends)."),
+    key!("loaded_from", Shape::Text("path"), unset "the subject is shipped",
+        "Only in a stored plan: the file from which the subject was read. A shrunk scenario refers to that file."),
     key!("parameters", Shape::Dictionary("name", &Shape::Scalar), default "{}",
         "Parameters with their default values. `{NAME}` stands for the value in commands, files, environment variables \
          and readiness checks. A campaign or `--set` can change it."),
@@ -83,8 +87,13 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
         "client",
         Shape::Either(&[Shape::Text("built-in client"), Shape::Map(CLIENT_KEYS)]),
         unset "only the `command` workload can run",
-        "The client: the name of a built-in client, `maelstrom`, or a map with `name`, `program` or `maelstrom`."
+        "The client: the name of a built-in client, `maelstrom`, or a map with `name`, `http`, `program` or `maelstrom`."
     ),
+    key!("schema", Shape::Text("path"), unset "no schema",
+        "The file that creates the tables of `statements`, relative to the subject file."),
+    key!("statements", Shape::Dictionary("data type", &Shape::Dictionary("operation", &Shape::Scalar)), default "{}",
+        "The [statement](subjects.md#your-own-tables) for each operation, with the parameters `:key`, `:value` and \
+         `:expected`."),
     key!("transactions", Shape::Word(&["any", "single-append"]), unset "Hearsay probes the client program",
         "The list transactions that the client program supports. With `single-append`, a transaction has at most \
          one append and uses no key twice, which leaves most anomalies untested."),
@@ -310,6 +319,8 @@ const CLIENT_KEYS: &[KeySpec] = &[
     key!("shared", Shape::Boolean, default "false",
         "With `program`, whether one process serves all clients and may respond in any order. Otherwise each client \
          has its own process."),
+    key!("http", Shape::Map(super::http::HTTP_KEYS), unset "none",
+        "The [HTTP request](subjects.md#http-clients) for each operation."),
     key!("maelstrom", Shape::Map(MAELSTROM_KEYS), unset "none",
         "The nodes use Maelstrom's protocol on standard input and output. The map configures the network between \
          them."),

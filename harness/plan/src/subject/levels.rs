@@ -205,7 +205,7 @@ impl Subject {
     /// Returns one message for each problem with the `levels` key.
     pub(super) fn level_problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
-        if !self.levels.is_empty() && self.client.program().is_none() {
+        if !self.levels.is_empty() && !self.client.is_user_defined() {
             problems.push(
                 "`levels` needs a client program, which receives their names\n\
                  help: remove `levels`, or use `client: {program: [...]}`"

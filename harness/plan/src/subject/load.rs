@@ -2,10 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use hearsay_faults::reading::{KeySpec, Mistakes, Node, Omitted, Reader, Shape, Value, cut_lines, join};
+use hearsay_faults::reading::{
+    KeySpec, Mistake, Mistakes, Node, Omitted, Place, Reader, Shape, Value, cut_lines, join,
+};
 
 use super::secrets::without_source_lines;
-use super::{SUBJECT_KEYS, Subject};
+use super::{SUBJECT_KEYS, Subject, extends};
 use crate::inputs;
 
 /// The maximum size of a subject file, in bytes.
@@ -52,22 +54,22 @@ pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
     if let Some(text) = hearsay_workloads::subject(name_or_path) {
         return parse(&format!("{name_or_path}.yaml"), text);
     }
-    let path = from.join(name_or_path);
-    if !name_or_path.contains('/') && path.extension().is_none() && !inputs::exists(&path) {
-        let names = || hearsay_workloads::subjects().iter().map(|(name, _)| *name);
-        let mend = match hearsay_checkers::nearest(name_or_path, names()) {
-            Some(suggestion) => format!("did you mean `{suggestion}`?"),
-            None => "run `hearsay list` for the shipped subjects, or check the path".to_owned(),
-        };
-        return Err(SubjectError::Unknown { name: name_or_path.to_owned(), known: join(names()), mend });
+    let (text, path) = read_file(name_or_path, from)?;
+    let subject = parse_file(&path.display().to_string(), Some(&path), &text)?;
+    let file = std::path::absolute(&path).map_err(|error| unreadable(&path, &error))?;
+    let schema = subject.schema.as_ref().map(|schema| file.with_file_name("").join(schema));
+    if let Some(schema) = &schema {
+        inputs::read(schema, FILE_SIZE_MAX).map_err(|error| SubjectError::Malformed {
+            file: path.display().to_string(),
+            message: format!(
+                "cannot read the schema {}: {error}\nhelp: correct the path in `schema`",
+                schema.display()
+            ),
+        })?;
     }
-    let unreadable = |error: std::io::Error| SubjectError::Unreadable { path: path.clone(), reason: error.to_string() };
-    let text = inputs::read(&path, FILE_SIZE_MAX).map_err(unreadable)?;
-    let subject = parse(&path.display().to_string(), &text)?;
-    let file = std::path::absolute(&path).map_err(unreadable)?;
     let folder = file.parent().map(Path::to_owned).unwrap_or_default();
     let folder = if subject.folder.as_os_str().is_empty() { folder } else { folder.join(&subject.folder) };
-    let mut subject = Subject { folder, ..subject };
+    let mut subject = Subject { folder, schema, loaded_from: Some(file.clone()), ..subject };
     subject
         .resolve_references(&file)
         .map_err(|error| SubjectError::Malformed { file: path.display().to_string(), message: error.to_string() })?;
@@ -77,22 +79,67 @@ pub fn load(name_or_path: &str, from: &Path) -> Result<Subject, SubjectError> {
     Ok(subject)
 }
 
-/// Parses and validates a subject. `file` is the file name to show in errors.
-fn parse(file: &str, text: &str) -> Result<Subject, SubjectError> {
+/// Returns the text and the path of a subject that is not shipped.
+pub(super) fn read_file(name_or_path: &str, from: &Path) -> Result<(String, PathBuf), SubjectError> {
+    let path = from.join(name_or_path);
+    if !name_or_path.contains('/') && path.extension().is_none() && !inputs::exists(&path) {
+        let names = || hearsay_workloads::subjects().iter().map(|(name, _)| *name);
+        let mend = match hearsay_checkers::nearest(name_or_path, names()) {
+            Some(suggestion) => format!("did you mean `{suggestion}`?"),
+            None => "run `hearsay list` for the shipped subjects, or check the path".to_owned(),
+        };
+        return Err(SubjectError::Unknown { name: name_or_path.to_owned(), known: join(names()), mend });
+    }
+    let text = inputs::read(&path, FILE_SIZE_MAX).map_err(|error| unreadable(&path, &error))?;
+    Ok((text, path))
+}
+
+fn unreadable(path: &Path, error: &std::io::Error) -> SubjectError {
+    SubjectError::Unreadable { path: path.to_owned(), reason: error.to_string() }
+}
+
+/// Parses a subject that another one extends, and checks its keys. It may be incomplete.
+pub(super) fn check_base(path: Option<&Path>, text: &str) -> Result<Node, SubjectError> {
+    let file = path.map(|path| path.display().to_string()).unwrap_or_default();
+    let malformed =
+        |message: String| SubjectError::Malformed { file: file.clone(), message: without_source_lines(&message, text) };
+    let node = Node::parse(text).map_err(|mistake| malformed(describe(&file, text, vec![mistake])))?;
+    key_errors(&file, text).map_or(Ok(node), |errors| Err(malformed(errors)))
+}
+
+/// Parses and validates a subject that is in no file. `name` is the file name to show in errors.
+fn parse(name: &str, text: &str) -> Result<Subject, SubjectError> {
+    parse_file(name, None, text)
+}
+
+fn parse_file(file: &str, path: Option<&Path>, text: &str) -> Result<Subject, SubjectError> {
     let malformed = |message: String| SubjectError::Malformed {
         file: file.to_owned(),
         message: without_source_lines(&message, text),
     };
     hearsay_yaml::refuse_tags(text).map_err(|mistake| malformed(describe(file, text, vec![mistake])))?;
-    let mut subject: Subject = hearsay_yaml::deserialize(text, Default::default()).map_err(|error| {
-        malformed(key_errors(file, text).unwrap_or_else(|| {
-            let message = error.to_string();
-            cut_lines(message.strip_prefix("error: ").unwrap_or(&message))
+    let expanded = extends::expand(text, path)?;
+    let complete = expanded.as_ref().map_or(text, |expanded| &expanded.text);
+    let mut subject: Subject = hearsay_yaml::deserialize(complete, Default::default()).map_err(|error| {
+        malformed(key_errors(file, text).unwrap_or_else(|| match &expanded {
+            Some(expanded) => {
+                let place = expanded.place_of(error.location().map_or(0, |location| Place::from(location).line));
+                let message = error.without_snippet().to_string();
+                let message = message.split(" at line ").next().unwrap_or_default().trim_start_matches("error: ");
+                describe(file, text, vec![Mistake::new(place, message)])
+            }
+            None => {
+                let message = error.to_string();
+                cut_lines(message.strip_prefix("error: ").unwrap_or(&message))
+            }
         }))
     })?;
     let stated_nodes = subject.nodes;
     subject.count_nodes_of_roles();
     let mut problems = subject.problems();
+    if subject.loaded_from.is_some() {
+        problems.push("`loaded_from` belongs only in a plan\nhelp: remove it, or use `extends`".to_owned());
+    }
     if subject.nodes != stated_nodes && has_key(text, "nodes") {
         let total = subject.nodes;
         problems.push(format!("`nodes` is {stated_nodes}, but the roles have {total} nodes\nhelp: remove `nodes`"));
@@ -117,7 +164,7 @@ fn key_errors(file: &str, text: &str) -> Option<String> {
 }
 
 /// Formats errors without the leading file name.
-fn describe(file: &str, text: &str, mistakes: Vec<hearsay_yaml::Mistake>) -> String {
+fn describe(file: &str, text: &str, mistakes: Vec<Mistake>) -> String {
     let errors = Mistakes::new(file, text, mistakes).to_string();
     errors.strip_prefix(&format!("{file}:")).unwrap_or(&errors).to_owned()
 }
@@ -137,6 +184,14 @@ fn check_keys(node: &Node, name: &str, keys: &[KeySpec], reader: &mut Reader) {
             Shape::Dictionary(_, &Shape::Map(nested)) => {
                 for (key, entry) in entries {
                     check_keys(entry, &key.name, nested, reader);
+                }
+            }
+            Shape::Dictionary(_, &Shape::Dictionary(_, &Shape::Map(nested))) => {
+                for (_, group) in entries {
+                    let Value::Map(entries) = &group.value else { continue };
+                    for (key, entry) in entries {
+                        check_keys(entry, &key.name, nested, reader);
+                    }
                 }
             }
             _ => {}

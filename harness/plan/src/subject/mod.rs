@@ -9,8 +9,10 @@
 mod behavior;
 mod client;
 mod custom_fault;
+mod extends;
 mod fault_pattern;
 mod host_names;
+mod http;
 mod image;
 mod keys;
 mod leader;
@@ -33,6 +35,7 @@ mod secret_tests;
 mod secrets;
 mod setup;
 pub(crate) mod standard;
+mod statements;
 mod survived;
 mod swarm;
 #[cfg(test)]
@@ -49,6 +52,7 @@ use serde::{Deserialize, Serialize};
 pub use behavior::{Deletes, SessionScope, WriteOrder};
 pub use client::{Client, ConfiguredClient, TransactionShapes};
 pub use custom_fault::{CustomFault, Purpose, RunOn};
+pub use http::{HttpClient, HttpOperation, HttpOutcome, Target as HttpTarget};
 pub use image::{IN_FILES, IN_IMAGE};
 pub use keys::SUBJECT_KEYS;
 pub use leader::LeaderQuery;
@@ -66,6 +70,7 @@ pub use secrets::{EnvFile, Secret, SecretSource, TemplatePart, VariableError, Va
 pub(crate) use secrets::{conceal_parameter, is_secret_parameter, scalar_text, without_secret_lines};
 pub use setup::SetupTimeout;
 pub(crate) use standard::{is_subject, standard_campaign, standard_workloads};
+pub use statements::{Statements, key_number, with_positional_parameters};
 pub use swarm::SubjectSwarm;
 pub use upgrade::Upgrade;
 
@@ -82,6 +87,9 @@ pub struct Subject {
     /// One sentence that describes the system.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub about: String,
+    /// The file from which the subject was read, unless it is shipped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loaded_from: Option<PathBuf>,
     /// The value of each parameter. `{name}` stands for the value in commands, files and settings.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub parameters: BTreeMap<String, String>,
@@ -165,6 +173,12 @@ pub struct Subject {
     /// The client that talks to the system. See [`Client::exists`].
     #[serde(default = "Client::none")]
     pub client: Client,
+    /// The file that creates the tables of `statements`. Loading makes the path absolute.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schema: Option<PathBuf>,
+    /// The user's own statement for each operation.
+    #[serde(default, skip_serializing_if = "Statements::is_empty")]
+    pub statements: Statements,
     /// The list transactions that the client program supports. Without it, Hearsay probes the client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactions: Option<TransactionShapes>,
@@ -258,7 +272,7 @@ impl Subject {
     pub fn maelstrom(&self) -> Option<MaelstromNetwork> {
         match &self.client {
             Client::Maelstrom(network) => Some(*network),
-            Client::Program { .. } | Client::BuiltIn(_) | Client::Configured(_) => None,
+            Client::Http(_) | Client::Program { .. } | Client::BuiltIn(_) | Client::Configured(_) => None,
         }
     }
 

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 
-use super::load::FILE_SIZE_MAX;
 use super::secrets::replace_outside_variables;
 use super::{Client, PLACEHOLDERS, Secret, SecretError, Subject};
 
@@ -115,7 +114,7 @@ fn read_password_from(file: &Path) -> Option<Secret> {
     struct ClientKeys {
         password: Secret,
     }
-    let text = crate::inputs::read(file, FILE_SIZE_MAX).ok()?;
+    let text = super::extends::read_expanded(file).ok()?;
     let subject: SubjectFile = hearsay_yaml::deserialize(&text, Default::default()).ok()?;
     Some(subject.client.password)
 }

@@ -18,6 +18,7 @@ pub const PLACEHOLDERS: &[(&str, &str)] = &[
     ("first", "the address of the first node; `{n2}` is the address of the second, and so on"),
     ("predecessor", "the address of the dead member that this node replaces, or nothing; not available in `files`"),
     ("successor", "the address of the spare node that replaces this member, or nothing; not available in `files`"),
+    ("schema", "the absolute path of `schema`, or nothing; not available in `files`"),
     ("password", "the password of the built-in client"),
     ("pid", "the ID of the node's main process; only in `faults`"),
     ("in_image", "as the first word of a command on the clients' network, runs the program of the node's `image`"),

@@ -40,13 +40,18 @@ impl Subject {
 
     pub(super) fn with_parameters_filled_in(&self) -> Subject {
         let mut subject = self.clone();
-        subject.replace_placeholders(|_, name| self.parameters.get(name).cloned());
+        let schema = self.schema.as_ref().map(|path| path.display().to_string()).unwrap_or_default();
+        subject.replace_placeholders(|key, name| match self.parameters.get(name) {
+            None if name == "schema" && key != "files" => Some(schema.clone()),
+            value => value.cloned(),
+        });
         subject
     }
 
     /// Returns whether a new value of a parameter can reach a node that has already been started.
     pub(crate) fn is_configurable(&self, parameter: &str) -> bool {
-        const USED_ONCE: [&str; 6] = ["client", "setup", "first_start", "requires", "version", "image"];
+        const USED_ONCE: [&str; 8] =
+            ["client", "http", "statements", "setup", "first_start", "requires", "version", "image"];
         self.placeholders().iter().any(|(key, name)| name == parameter && !USED_ONCE.contains(&key.as_str()))
     }
 
@@ -137,8 +142,9 @@ impl Subject {
         let mut problems: Vec<String> =
             self.parameters.keys().filter_map(|name| parameter_problem(name, &used)).collect();
         let mut subject = self.with_parameters_filled_in();
-        // The texts of files and of the `version` command may contain any braces.
-        let checked = subject.placeholders().into_iter().filter(|(key, _)| key != "files" && key != "version");
+        // The texts of files, of statements and of the `version` command may contain any braces.
+        let is_checked = |key: &str| !["files", "statements", "version"].contains(&key);
+        let checked = subject.placeholders().into_iter().filter(|(key, _)| is_checked(key));
         problems.extend(checked.filter_map(|(key, name)| self.placeholder_problem(&key, &name)));
         for (key, command) in subject.texts().commands {
             let is_embedded = |argument: &&String| {
@@ -161,7 +167,13 @@ impl Subject {
         let built_in = || PLACEHOLDERS.iter().map(|(name, _)| *name);
         let is_built_in = built_in().any(|known| known == name) || node_named(name).is_some();
         let list = name.strip_suffix("...").unwrap_or(name);
-        let help = if key == "requires" && is_built_in && name != "password" {
+        let help = if key == "http" && !name.contains('.') {
+            let known = || super::http::PLACEHOLDERS.into_iter().chain(self.parameters.keys().map(String::as_str));
+            if known().any(|known| known == name) {
+                return None;
+            }
+            format!("the placeholders of a request are {}", join(known()))
+        } else if key == "requires" && is_built_in && name != "password" {
             "`requires` runs before the nodes exist, so it can use only parameters".to_owned()
         } else if key == "member" && name == "role" {
             "list the members of one role with `{members.ROLE}` instead".to_owned()

@@ -6,13 +6,11 @@ use std::path::{Path, PathBuf};
 
 use hearsay_faults::reading::Node;
 
-use super::load::FILE_SIZE_MAX;
 use super::password::PLACEHOLDER;
 use super::secrets::placeholder::{id_in, numbered, placeholder_for, replace_literal_parts, split_at_placeholders};
 use super::secrets::source::{TEMPLATE_KEY, find_key, variable_for};
 use super::texts::Texts;
 use super::{Secret, SecretError, SecretSource, Subject, Variables, secret_id};
-use crate::inputs;
 
 /// The keys with the paths and the user of a container. They must agree with each other, so they stay as they are even
 /// if a variable such as `TLS_PRIVATE_KEY` has the same value.
@@ -71,7 +69,9 @@ impl Subject {
     }
 
     /// Removes the paths that depend on the location of the subject file, so that two copies are equal.
-    pub fn forget_secret_files(&mut self) {
+    pub fn forget_location(&mut self) {
+        self.loaded_from = None;
+        self.schema = self.schema.take().and_then(|path| path.file_name().map(PathBuf::from));
         for source in self.secret_sources.values_mut().filter(|source| !source.is_entire_file()) {
             source.file = None;
             source.key = None;
@@ -184,7 +184,7 @@ impl Subject {
 /// Finds the file and the key from which a parameter or a variable has its value.
 fn locate(name: &str, value: &str, files: &[PathBuf]) -> Option<SecretSource> {
     files.iter().find_map(|file| {
-        let text = inputs::read(file, FILE_SIZE_MAX).ok()?;
+        let text = super::extends::read_expanded(file).ok()?;
         let key = find_key(&Node::parse(&text).ok()?, &text, name, value)?;
         Some(SecretSource { file: std::path::absolute(file).ok(), key: Some(key), ..SecretSource::default() })
     })

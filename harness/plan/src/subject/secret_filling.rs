@@ -12,7 +12,7 @@ use super::secrets::source::variable_for;
 use super::{Secret, SecretSource, Subject, VariableError, Variables};
 
 /// The keys in which no placeholder is expanded after the secrets.
-const FINAL_KEYS: [&str; 5] = ["requires", "version", "image", "mounts", "user"];
+const FINAL_KEYS: [&str; 7] = ["http", "statements", "requires", "version", "image", "mounts", "user"];
 
 /// The reason why a subject's secrets cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -132,9 +132,12 @@ impl Subject {
         if let Some(LeaderQuery::Command(command)) = &mut self.leader {
             texts.add_commands("leader", [command]);
         }
-        if let Client::Program { command, .. } = &mut self.client {
-            texts.add_commands("client", [command]);
+        match &mut self.client {
+            Client::Program { command, .. } => texts.add_commands("client", [command]),
+            Client::Http(http) => texts.add_settings("http", http.texts()),
+            _ => {}
         }
+        texts.add_settings("statements", self.statements.texts());
 
         for (_, role) in self.roles.iter_mut() {
             texts.add_role(role);
@@ -142,9 +145,12 @@ impl Subject {
         texts
     }
 
-    /// Returns the variables of the top level, of the roles and of their upgrades.
+    /// Returns the variables of the top level, of the roles and of their upgrades, and the HTTP headers.
     pub(super) fn environments(&mut self) -> Vec<&mut BTreeMap<String, String>> {
         let mut all = vec![&mut self.environment];
+        if let Client::Http(http) = &mut self.client {
+            all.extend(http.all_headers());
+        }
         all.extend(self.upgrade.iter_mut().map(|upgrade| &mut upgrade.environment));
         for (_, role) in self.roles.iter_mut() {
             all.push(&mut role.environment);

@@ -19,14 +19,14 @@ impl Subject {
             );
         }
 
-        if self.leader == Some(LeaderQuery::Client) && self.client.program().is_none() {
+        if self.leader == Some(LeaderQuery::Client) && !self.client.is_user_defined() {
             problems
                 .push("`leader: client` needs a client program\nhelp: remove `leader`, or give a command".to_owned());
         }
-        if self.transactions.is_some() && self.client.program().is_none() {
+        if self.transactions.is_some() && !self.client.is_user_defined() {
             problems.push("`transactions` applies only to a client program\nhelp: remove `transactions`".to_owned());
         }
-        if self.write_order() == WriteOrder::Version && self.client.program().is_none() {
+        if self.write_order() == WriteOrder::Version && !self.client.is_user_defined() {
             problems.push(
                 "`write_order: version` needs a client program, which reports the versions\n\
                  help: use `causal` or `real-time`"
@@ -35,7 +35,7 @@ impl Subject {
         }
         let program_keys = [
             ("write_order: siblings", self.write_order() == WriteOrder::Siblings),
-            ("pending_work", self.reports_pending_work()),
+            ("pending_work", self.reports_pending_work() && !self.client.is_user_defined()),
         ];
         for (key, _) in program_keys.iter().filter(|(_, is_set)| *is_set && self.client.program().is_none()) {
             problems
@@ -54,6 +54,7 @@ impl Subject {
         problems.extend(self.placeholder_problems());
         problems.extend(self.secret_problems());
         problems.extend(self.swarm_problems());
+        problems.extend(self.statement_problems());
 
         let mut filled = self.with_parameters_filled_in();
         // An empty `entrypoint` or `command` removes that of the image.
@@ -62,6 +63,7 @@ impl Subject {
             problems.push(format!("`{key}` has an empty command\nhelp: give a list of the program and its arguments"));
         }
         problems.extend(filled.data_mount_problem());
+        problems.extend(filled.http_problems());
         problems.extend(filled.roles.iter().flat_map(|(name, role)| filled.container_problems(name, role)));
         if !self.forbids_log_lines() && filled.for_each_role().iter().any(|node| !node.allowed_logs.is_empty()) {
             problems

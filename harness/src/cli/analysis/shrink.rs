@@ -72,7 +72,8 @@ pub(crate) struct ShrinkArgs {
     /// The number of simulator seeds to try until the plan reproduces the failure
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     pub(crate) seeds: u64,
-    /// The directory for the shrunk plan. The default is `shrunk`, next to the original plan.
+    /// Write only the files to commit, to this directory. By default, the result and its runs are
+    /// stored in `shrunk`, next to the original plan.
     /// Only the unchanged files of an earlier result are replaced
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -139,7 +140,7 @@ pub(crate) fn run(args: &ShrinkArgs) -> ExitCode {
     }
 
     let directory = args.out.clone().unwrap_or_else(|| target.plan_dir.join("shrunk"));
-    let output = match Output::reserve(&directory, &target.plan, &target.plan_file) {
+    let output = match Output::reserve(&directory, &target.plan, &target.plan_file, args.out.is_none()) {
         Ok(output) => output,
         Err(error) => return report_usage_error(&error),
     };
@@ -211,7 +212,7 @@ fn shrink_simulated(
     let tried = search.tried();
     let kept = search.kept();
     let (plan, ended) = search.into_plan(anomaly);
-    let store = |directory: &RunDirectory| store_shrunk_run(directory, target, simulator, &plan);
+    let store = |directory: &RunDirectory| store_shrunk_run(directory, target, simulator, &plan, output.keeps_runs);
     let report = match output.clear().and_then(|()| output.write(store)) {
         Ok(report) => report,
         Err(error) => return failed(&error),
@@ -243,6 +244,10 @@ pub(crate) fn report_result(
 ) -> ExitCode {
     let directory = output.path().to_owned();
     let Found { plan, ended, tried, kept, real_s, world, notes, scenario } = found;
+    let replay = match output.keeps_runs || report.simulation.is_some() {
+        true => report.replay.clone(),
+        false => format!("hearsay run --plan {}", shell_word(&RunDirectory::open(&directory).plan())),
+    };
     let shrunk = Shrunk {
         run: target.name.clone(),
         anomaly: target.anomaly.clone(),
@@ -256,7 +261,7 @@ pub(crate) fn report_result(
         seed_before: target.plan.seed,
         seed: plan.seed,
         directory: directory.display().to_string(),
-        replay: report.replay.clone(),
+        replay,
         replay_exit_code: report.exit_code,
         explanation: explanation(&target.anomaly, report),
         notes,
@@ -270,7 +275,9 @@ pub(crate) fn report_result(
     drop(output);
 
     // The pages of both runs show the shrunk plan.
-    refresh(&directory);
+    if args.out.is_none() {
+        refresh(&directory);
+    }
     refresh(&target.plan_dir);
 
     if args.json {
@@ -360,17 +367,20 @@ fn store_shrunk_run(
     target: &ShrinkTarget,
     simulator: &Simulator,
     plan: &Plan,
+    keeps_run: bool,
 ) -> Result<RunReport, String> {
     let path = directory.path();
-    std::fs::create_dir_all(directory.logs()).map_err(|error| {
-        format!("cannot create {}: {error}\nhelp: choose a writable directory with --out", path.display())
-    })?;
     plan.save(&directory.plan()).map_err(|error| error.to_string())?;
     let simulated = simulate(plan, simulator.settings);
     let replay = format!("hearsay run --sim --plan {}", shell_word(&directory.plan()));
     let mut report = simulated.build_report(plan, path.display().to_string(), replay);
-    let written = simulated.write(directory).and_then(|()| write_reports(directory, plan, &mut report));
-    written.map_err(|error| error.to_string())?;
+    if keeps_run {
+        std::fs::create_dir_all(directory.logs()).map_err(|error| {
+            format!("cannot create {}: {error}\nhelp: choose a writable directory with --out", path.display())
+        })?;
+        let written = simulated.write(directory).and_then(|()| write_reports(directory, plan, &mut report));
+        written.map_err(|error| error.to_string())?;
+    }
     // Verify that the saved plan replays exactly and still reproduces the anomaly.
     let read = Plan::load(&directory.plan()).map_err(|error| error.to_string())?;
     let replayed = simulate(&read, simulator.settings);

@@ -37,13 +37,15 @@ pub(crate) struct Output {
     path: PathBuf,
     files: OwnFiles,
     is_new: bool,
+    /// Whether the directory also gets runs of the result. One that the user named gets only the files to commit.
+    pub(super) keeps_runs: bool,
     /// The lock of the stored run that contains the directory.
     _run: Option<RunLock>,
 }
 
 impl Output {
     /// Reserves the files for the result of shrinking `plan`, which is stored in `plan_file`.
-    pub(super) fn reserve(path: &Path, plan: &Plan, plan_file: &Path) -> Result<Output, String> {
+    pub(super) fn reserve(path: &Path, plan: &Plan, plan_file: &Path, keeps_runs: bool) -> Result<Output, String> {
         let run = protect_run_around(path).map_err(|error| error.to_string())?;
         overwrites::check(&[("--out", Some(&RunDirectory::open(path).plan()))], [plan_file])?;
 
@@ -51,11 +53,12 @@ impl Output {
         fs::create_dir_all(path).map_err(|error| {
             format!("cannot create {}: {error}\nhelp: choose a writable directory with --out", path.display())
         })?;
-        let files = OwnFiles::reserve(path, file_names(plan), ALTERNATIVE).map_err(|error| error.to_string())?;
-        let output = Output { path: path.to_owned(), files, is_new, _run: run };
+        let files =
+            OwnFiles::reserve(path, file_names(plan, keeps_runs), ALTERNATIVE).map_err(|error| error.to_string())?;
+        let output = Output { path: path.to_owned(), files, is_new, keeps_runs, _run: run };
 
         for store in [PLAN_RUNS, SCENARIO_RUNS].map(|name| path.join(name)) {
-            if check_latest_link(&store).is_err() {
+            if keeps_runs && check_latest_link(&store).is_err() {
                 return Err(format!("the runs of the result need {}/latest\nhelp: {ALTERNATIVE}", store.display()));
             }
         }
@@ -88,8 +91,12 @@ impl Drop for Output {
 }
 
 /// Returns the names of all files that the result can have.
-fn file_names(plan: &Plan) -> Vec<String> {
-    let mut names = Vec::from_iter(RESULT_FILES.into_iter().chain(RUN_FILES).map(str::to_owned));
+fn file_names(plan: &Plan, keeps_runs: bool) -> Vec<String> {
+    let mut names = Vec::from(RESULT_FILES.map(str::to_owned));
+    if !keeps_runs {
+        return names;
+    }
+    names.extend(RUN_FILES.map(str::to_owned));
     names.extend(COMPRESSED_FILES.iter().flat_map(|name| [(*name).to_owned(), format!("{name}.gz")]));
     let nodes = plan.cluster.members.iter().map(|node| node.0).max().unwrap_or(0).saturating_add(plan.spares);
     names.extend((1..=nodes).map(|node| format!("logs/{}.log", NodeId(node))));

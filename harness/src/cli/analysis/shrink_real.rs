@@ -295,7 +295,7 @@ impl Shrink<'_> {
         let file = RunDirectory::open(self.output.path()).plan();
         let saved = self.output.clear().and_then(|()| self.output.write(|_| found.plan.save(&file)));
         saved.map_err(|error| failed(&error))?;
-        let runs = self.measure(&file, &self.output.path().join(shrink_output::PLAN_RUNS), args.repeats());
+        let runs = self.measure(&file, &self.store(shrink_output::PLAN_RUNS), args.repeats());
         found.notes.push(describe(&runs));
 
         let reproduction = trial.latest_reproduction().and_then(|path| FailedRun::load(&path));
@@ -375,11 +375,16 @@ impl Shrink<'_> {
         let mut written = shrink_scenario::write(self.output, plan, self.anomaly, "")?;
         let file = self.scratch.join("scenario-plan.yaml");
         written.plan.save(&file).map_err(|error| error.to_string())?;
-        let store = self.output.path().join(shrink_output::SCENARIO_RUNS);
+        let store = self.store(shrink_output::SCENARIO_RUNS);
         let runs = self.measure(&file, &store, SCENARIO_RUNS.max(self.args.repeats()));
         written.result.reproduced = runs.reproduced;
         written.result.runs = runs.runs;
         Ok((written, runs))
+    }
+
+    /// Returns the store for the runs of the result.
+    fn store(&self, name: &str) -> PathBuf {
+        if self.output.keeps_runs { self.output.path().join(name) } else { self.scratch.join(format!("result-{name}")) }
     }
 
     /// Runs a plan `count` times, as far as the budget allows. The runs are stored in `store` and next to it.

@@ -15,7 +15,7 @@ workload:
     clients: 3
     rate: 100                     # operations per second, for all clients together
     mix: {read: 60, write: 40}    # relative weights
-    read_level: one               # passed to the client as "level"; client.py ignores it
+    read_level: one               # passed to the client as "level"; this client ignores it
     write_level: one
 
 # The workload runs during all three phases.

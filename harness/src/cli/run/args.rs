@@ -188,9 +188,9 @@ impl OutputArgs {
 }
 
 impl RunArgs {
-    /// Whether another `hearsay run` started this process.
+    /// Whether a batch started this process.
     pub(crate) fn is_child(&self) -> bool {
-        self.batch.hand_over.is_some() || self.end_with.is_some()
+        self.batch.hand_over.is_some()
     }
 
     /// Returns the options that a replay needs in addition to the plan, each with a leading space.

@@ -138,14 +138,14 @@ fn load_plan(args: &RunArgs, is_outside_sandbox: bool) -> Result<Plan, String> {
     let name = args.campaign.as_deref().expect("clap requires a campaign or a plan");
     let seed = args.seed.unwrap_or_else(random_seed);
     let (campaign, plan) = plan_run(name, &args.set, args.swarm_mode(), seed).map_err(|error| error.to_string())?;
-    if is_outside_sandbox && args.end_with.is_none() {
+    if is_outside_sandbox && !args.is_child() {
         for warning in &campaign.warnings {
             warn(warning);
         }
     }
     // Warn only once across the processes of a run. Shipped campaigns are deliberately narrow.
     let is_user_campaign = hearsay_workloads::campaign(name).is_none();
-    if is_user_campaign && is_outside_sandbox && args.end_with.is_none() && verbosity() != Verbosity::Quiet {
+    if is_user_campaign && is_outside_sandbox && !args.is_child() && verbosity() != Verbosity::Quiet {
         warn_about_unchecked_guarantees(name, &campaign);
     }
     Ok(plan)

@@ -133,6 +133,7 @@ enum Nemesis {
     /// Pause and resume processes
     Pause,
     /// Kill and restart processes. Use this only for nodes that persist their state
+    #[value(name = "kill", alias = "crash")]
     Crash,
 }
 

@@ -60,7 +60,7 @@ impl ClientFactory {
         let has_steps = |operation: &PlannedOperation| plan.workload.steps(&operation.action).len() > 1;
         let has_shapes =
             plan.workload.data_type() == Some(DataType::ListAppend) && plan.operations.iter().any(has_steps);
-        let program = plan.subject.as_ref().filter(|subject| has_shapes && subject.client.program().is_some());
+        let program = plan.subject.as_ref().filter(|subject| has_shapes && subject.client.is_user_defined());
         let declared = program.and_then(|subject| subject.transactions);
         let client = plan.subject.as_ref().map(|subject| &subject.client);
         let has_process_per_client = matches!(client, Some(Client::Program { shared: false, .. }));

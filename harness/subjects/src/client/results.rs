@@ -137,7 +137,7 @@ impl ResultRules {
         };
         ResultRules {
             maelstrom: maelstrom_workload(&plan.workload),
-            has_client_program: plan.subject.as_ref().is_some_and(|subject| subject.client.program().is_some()),
+            has_client_program: plan.subject.as_ref().is_some_and(|subject| subject.client.is_user_defined()),
             allows_local_forms: !plan.expect.keys().any(examines_reads),
             keeps_siblings: plan.abilities().keeps_siblings,
         }

@@ -114,6 +114,11 @@ pub(super) fn unsupported(request: &Request, system: &str) -> Answer {
     Answer::Fail(format!("unsupported: the {system} client does not support `{}` on a {}", request.f, request.data))
 }
 
+/// The result of an operation for which the subject has no statement.
+pub(super) fn no_statement(request: &Request) -> Answer {
+    Answer::Fail(format!("unsupported: `statements` has no `{}.{}`", request.data, request.f))
+}
+
 /// Parses a stored value. The clients store an integer or a string as JSON text, so any other bytes
 /// are corrupt, including `null`.
 pub(super) fn parse_stored(bytes: impl AsRef<[u8]>) -> Result<Value, Answer> {

@@ -3,7 +3,7 @@
 //! Registers, counters, lists, accounts, locks and log messages are rows of the table `registers`.
 //! The elements of sets and queues are rows of `elements`, and unique IDs come from a sequence. A
 //! client creates these only if the tables are missing and the server is a primary. A standby serves
-//! reads, and writes to it fail.
+//! reads, and writes to it fail. A subject can replace these tables with its own ([`postgres_tables`]).
 //!
 //! A transaction sends its statements one at a time, so that concurrent transactions interleave.
 //! Any other operation is one simple query. An operation fails only if its commit was not sent, its
@@ -11,6 +11,7 @@
 //! [`is_rolled_back`].
 
 use std::error::Error as _;
+use std::sync::Arc;
 
 use hearsay_core::NodeId;
 use serde_json::{Map, Value, json};
@@ -19,7 +20,8 @@ use tokio_postgres::error::{Severity, SqlState};
 use tokio_postgres::{Client, Config, Error, NoTls, SimpleQueryMessage};
 
 use super::arguments::{Access, POLL_MESSAGES_MAX, Step, positions, steps};
-use super::connections::{Connection, failed, mismatch, parse_stored, strings, unknown, unsupported};
+use super::connections::{Connection, failed, mismatch, no_statement, parse_stored, strings, unknown, unsupported};
+use super::postgres_tables::{self, Prepared, Tables, without_zero_fraction};
 use crate::endpoints::Task;
 use crate::replies::{corrupt, malformed};
 use crate::request::Request;
@@ -64,6 +66,9 @@ pub(super) struct Postgres {
     has_limited_deadlocks: bool,
     /// The isolation level of transactions, in SQL.
     isolation: &'static str,
+    /// The user's tables, and their statements once they are prepared.
+    tables: Option<Arc<Tables>>,
+    prepared: Option<Prepared>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -97,7 +102,7 @@ impl Connection for Postgres {
             Some(other) => return Err(format!("the PostgreSQL client does not support the isolation level `{other}`")),
         };
         let postgres = Postgres::handshake(stream, &config).await.map_err(|error| describe(&error))?;
-        Ok(Postgres { isolation, ..postgres })
+        Ok(Postgres { isolation, tables: endpoints.tables.clone(), ..postgres })
     }
 
     fn is_closed(&self) -> bool {
@@ -105,9 +110,17 @@ impl Connection for Postgres {
     }
 
     async fn ask(&mut self, request: &Request) -> Result<Answer, Answer> {
-        let Some(statements) = statements(request) else { return Ok(unsupported(request, "PostgreSQL")) };
-        let role = self.role().await.map_err(|error| failed(format!("could not set up: {}", describe(&error))))?;
-        let only_reads = statements.iter().all(|statement| statement.starts_with("SELECT"));
+        let mut statements = match &self.tables {
+            None if let Some(statements) = statements(request) => statements,
+            None => return Ok(unsupported(request, "PostgreSQL")),
+            Some(tables) if let Some(count) = tables.count(request) => vec![String::new(); count],
+            Some(_) => return Ok(no_statement(request)),
+        };
+        let role = self.set_up().await.map_err(|error| failed(format!("could not set up: {}", describe(&error))))?;
+        if let Some(commands) = self.prepared.as_ref().and_then(|prepared| prepared.commands(request)) {
+            statements = commands;
+        }
+        let only_reads = request.is_read();
         if request.f == "txn" && !only_reads {
             self.limit_deadlocks().await;
         }
@@ -127,6 +140,9 @@ impl Connection for Postgres {
             Role::Standby { .. } => Err(read_only()),
         };
         match results {
+            Ok(results) if self.tables.is_some() && has_ineffective_write(request, &results) => {
+                Ok(malformed("the statement changed no row; use INSERT ... ON CONFLICT DO UPDATE"))
+            }
             Ok(results) => interpret(request, &results),
             Err(failure) => Ok(failure),
         }
@@ -153,20 +169,36 @@ impl Postgres {
             is_ready_primary: false,
             has_limited_deadlocks: false,
             isolation: SERIALIZABLE,
+            tables: None,
+            prepared: None,
         })
+    }
+
+    /// Returns the server's role, and prepares the user's statements as soon as their tables exist.
+    async fn set_up(&mut self) -> Result<Role, Error> {
+        let role = self.role().await?;
+        if let Some(tables) = &self.tables
+            && self.prepared.is_none()
+            && role != (Role::Standby { has_tables: false })
+        {
+            self.prepared = Some(tables.prepare(&self.client).await?);
+        }
+        Ok(role)
     }
 
     /// Returns the server's role, and creates the tables on a primary that lacks them.
     async fn role(&mut self) -> Result<Role, Error> {
         if !self.is_ready_primary {
-            let results = self.query(INSPECT).await?;
+            let results = self.query(if self.tables.is_some() { postgres_tables::INSPECT } else { INSPECT }).await?;
             let [is_standby, has_tables] =
                 [0, 1].map(|index| results.get(index).is_some_and(|rows| rows.values == ["t"]));
             if is_standby {
                 return Ok(Role::Standby { has_tables });
             }
-            if !has_tables {
-                self.query(CREATE_TABLES).await?;
+            match &self.tables {
+                _ if has_tables => {}
+                Some(tables) => tables.create(&self.client).await?,
+                None => self.client.batch_execute(CREATE_TABLES).await?,
             }
             self.is_ready_primary = true;
         }
@@ -239,7 +271,11 @@ impl Postgres {
         for message in self.client.simple_query(query).await? {
             match message {
                 SimpleQueryMessage::Row(row) => {
-                    values.push(row.try_get(0).unwrap_or(Some("invalid UTF-8")).unwrap_or("NULL").to_owned())
+                    let value = row.try_get(0).unwrap_or(Some("invalid UTF-8"));
+                    // In the user's tables, a row without a value is like a missing row.
+                    let value =
+                        if self.tables.is_some() { value.map(without_zero_fraction) } else { value.or(Some("NULL")) };
+                    values.extend(value.map(str::to_owned));
                 }
                 SimpleQueryMessage::CommandComplete(count) => {
                     results.push(Rows { values: std::mem::take(&mut values), count });
@@ -375,6 +411,21 @@ fn interpret(request: &Request, results: &[Rows]) -> Result<Answer, Answer> {
     Ok(Answer::Ok(value))
 }
 
+/// Returns whether a statement of the user was meant to store a value, but matched no row.
+fn has_ineffective_write(request: &Request, results: &[Rows]) -> bool {
+    match request.f {
+        "txn" => request
+            .value
+            .as_array()
+            .into_iter()
+            .flatten()
+            .zip(results)
+            .any(|(step, rows)| step[0] == "w" && rows.count == 0),
+        "write" | "add" => request.data != "set" && results.iter().all(|rows| rows.count == 0),
+        _ => false,
+    }
+}
+
 /// Returns the row of a statement that selects by a unique key.
 fn only_row(rows: &Rows) -> Result<Option<&String>, Answer> {
     match rows.values.len() {
@@ -421,7 +472,7 @@ fn upsert(key: &str, value: &str, on_conflict: &str) -> String {
 }
 
 /// Returns an SQL string literal.
-fn quote(text: &str) -> String {
+pub(super) fn quote(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }
 

@@ -23,10 +23,11 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use hearsay_core::NodeId;
 use hearsay_plan::Subject;
-use hearsay_plan::subject::{Place, WriteOrder};
+use hearsay_plan::subject::{Place, WriteOrder, key_number};
 use serde_json::json;
 use tokio::sync::Mutex;
 
+use super::connections::no_statement;
 use super::program_process::{Process, Response};
 use super::{Clients, Session};
 use crate::node_command::command;
@@ -90,14 +91,13 @@ impl ProgramClient {
             if request.is_read() { request.step_level.or(levels.read_level()) } else { levels.read_level() };
         let write_level =
             if request.is_read() { levels.write_level() } else { request.step_level.or(levels.write_level()) };
-        let named_level = if request.is_read() { read_level } else { write_level };
         let mut line = json!({
             "client": self.number,
             "op": request.f,
             "data": request.data_name(),
             "key": request.key,
             "value": request.value,
-            "level": named_level.map_or_else(|| request.level.to_string(), str::to_owned),
+            "level": request.level_name(levels),
             "node": node.to_string(),
             "address": self.program.endpoints.address(node).to_string(),
         });
@@ -109,6 +109,13 @@ impl ProgramClient {
             if let Some(name) = name {
                 line[field] = name.into();
             }
+        }
+        let statements = &self.program.subject.statements;
+        if !statements.is_empty() && request.data != "cluster" {
+            let op = if request.f == "read-local" { "read" } else { request.f };
+            let Some(statement) = statements.get(request.data, op) else { return no_statement(request) };
+            line["statement"] = statement.into();
+            line["key_number"] = key_number(&request.key).into();
         }
         if let Some(zone) = self.program.endpoints.zones.name_of(node) {
             line["zone"] = zone.into();

@@ -46,11 +46,18 @@ fn an_unwritable_page_does_not_affect_the_verdict() {
     let workdir = TestDirectory::new();
     workdir.run(&["run", "stale-reads", "--sim", "--seed", "4"]).expect_code(0);
     // A directory at the path of the page's next version makes the write fail, as a full disk would.
-    fs::create_dir_all(workdir.path().join("small/report.html.hearsay-partial")).expect("the directory can be created");
-    let shrink = ["shrink", "store/latest", "--checker", "monotonic-reads", "--budget", "2s", "--out", "small"];
-    workdir.run(&shrink).expect_code(0);
-    let report = fs::read_to_string(workdir.path().join("small/report.txt")).expect("a run has a report");
-    assert!(report.contains("note: report.html is missing: ") && report.contains("verdict: "), "{report}");
+    let shrink = ["shrink", "store/latest", "--checker", "monotonic-reads", "--budget", "2s"];
+    workdir.run(&[&shrink[..], &["--out", "small"]].concat()).expect_code(0);
     let page = fs::read_to_string(workdir.latest().join("report.html")).expect("the run has an HTML report");
     assert!(!page.contains("Shrunk plan that reproduces"), "the report omits a shrunk plan that is stored elsewhere");
+    let files = fs::read_dir(workdir.path().join("small")).unwrap().map(|entry| entry.unwrap().file_name());
+    let mut files = Vec::from_iter(files.filter(|name| !name.to_string_lossy().starts_with('.')));
+    files.sort();
+    assert_eq!(files, ["plan.yaml", "replay.sh", "scenario.yaml", "shrink.json", "shrink.txt"]);
+
+    fs::create_dir_all(workdir.latest().join("shrunk/report.html.hearsay-partial"))
+        .expect("the directory can be created");
+    workdir.run(&shrink).expect_code(0);
+    let report = fs::read_to_string(workdir.latest().join("shrunk/report.txt")).expect("a run has a report");
+    assert!(report.contains("note: report.html is missing: ") && report.contains("verdict: "), "{report}");
 }

@@ -27,7 +27,11 @@ fn imports(manifest: &str, shipped_only: bool) -> BTreeSet<String> {
 fn crates_depend_only_on_the_allowed_crates() {
     let rules: &[(&str, &[&str])] = &[
         // The checkers share no code with the system that they check.
-        ("checkers", &["support"]),
+        ("checkers", &["history", "import", "models", "support"]),
+        ("checkers/history", &["support"]),
+        ("checkers/import", &["history", "models", "support"]),
+        // Only the examples in the documentation of the models use the facade.
+        ("checkers/models", &["checkers", "history", "support"]),
         ("support", &[]),
         ("workloads", &["checkers", "support", "yaml"]),
         // Only the tests of the core use `support`, which needs the standard library.

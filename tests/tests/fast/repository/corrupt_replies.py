@@ -19,6 +19,7 @@ from typing import Any
 from unittest.mock import patch
 
 TOP = Path(sys.argv[1])
+sys.path.insert(0, str(TOP / "workloads/libraries/python"))
 READ = {"id": 1, "data": "register", "op": "read", "key": "k", "value": None, "level": "r1", "node": "n1", "address": "n1"}
 
 
@@ -37,7 +38,7 @@ def http(body: bytes, status: int = 200) -> bytes:
 
 
 def check_http_client(handler: Any, data: str, valid: bytes, damaged: bytes) -> None:
-    protocol, errors = importlib.import_module("client_protocol"), importlib.import_module("http_request").ERRORS
+    protocol, errors = importlib.import_module("hearsay"), importlib.import_module("http_request").ERRORS
     cases = [(http(valid), "ok"), (http(b"1#", 503), "fail")]
     cases += [(http(body), "corrupt") for body in (damaged, b"", b"1#", b"null", b"{}", b"NaN", b"\xff", b"<html/>")]
     cases += [(http(valid)[:length], "fail") for length in range(len(http(valid)))]

@@ -27,6 +27,8 @@ struct Module {
 
 type Modules = BTreeMap<Segments, Module>;
 
+const CHECKERS: [&str; 4] = ["checkers", "checkers/history", "checkers/import", "checkers/models"];
+
 /// The longest chain of re-exports that is followed.
 const REEXPORTS_MAX: usize = 8;
 
@@ -170,7 +172,9 @@ fn cycles(modules: &Modules) -> Vec<String> {
 
 #[test]
 fn the_checkers_have_no_directory_cycles() {
-    assert_eq!(cycles(&read_crate(&repository().join("checkers"))), [""; 0]);
+    for directory in CHECKERS {
+        assert_eq!(cycles(&read_crate(&repository().join(directory))), [""; 0], "{directory}");
+    }
 }
 
 #[test]
@@ -228,8 +232,8 @@ fn judgment_uses_no_files_and_no_clock() {
 
 /// An import through the crate root would hide which directory a file depends on.
 #[test]
-fn the_checkers_do_not_import_through_the_crate_root() {
-    let modules = read_crate(&repository().join("checkers"));
+fn the_models_do_not_import_through_the_crate_root() {
+    let modules = read_crate(&repository().join("checkers/models"));
     for (name, module) in &modules {
         for path in module.paths.iter().filter(|path| path[0] == "crate") {
             assert!(

@@ -112,10 +112,10 @@ impl<'r, 'a> Comparison<'r, 'a> {
         &self.successes[position(time.start)..position(time.end)]
     }
 
-    /// Returns the successes of each kind that has enough of them.
-    fn by_kind(&self, time: &Range<u64>) -> BTreeMap<&'a str, Vec<&'r Span<'a>>> {
+    /// Returns the successes of each kind that has enough of them, through one node or through all.
+    fn by_kind(&self, time: &Range<u64>, node: Option<&str>) -> BTreeMap<&'a str, Vec<&'r Span<'a>>> {
         let mut kinds: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for span in self.successes_in(time) {
+        for span in self.successes_in(time).iter().filter(|span| node.is_none() || span.node == node) {
             kinds.entry(span.kind()).or_default().push(*span);
         }
         kinds.retain(|_, spans| spans.len() >= SUCCESSES_MIN);
@@ -158,16 +158,27 @@ impl<'r, 'a> Comparison<'r, 'a> {
         usual * factor.max(2.0 * self.data_growth()) * self.load_growth() + margin
     }
 
+    /// Describes the latency of the cluster, or else that of its first slow node.
     fn latency_note(&self) -> Option<String> {
-        let usual = self.by_kind(&self.warmup);
-        let slow = self.by_kind(&self.settled).into_iter().filter_map(|(kind, spans)| {
-            let usual = median_ms(usual.get(kind)?);
+        let nodes = BTreeSet::from_iter(self.successes_in(&self.settled).iter().filter_map(|span| span.node));
+        self.latency_through(None).or_else(|| nodes.into_iter().find_map(|node| self.latency_through(Some(node))))
+    }
+
+    fn latency_through(&self, node: Option<&str>) -> Option<String> {
+        let of_cluster = self.by_kind(&self.warmup, None);
+        let of_node = self.by_kind(&self.warmup, node);
+        let slow = self.by_kind(&self.settled, node).into_iter().filter_map(|(kind, spans)| {
+            // The node may have been the leader in the warm-up, and a follower since.
+            let usual = [&of_cluster, &of_node].into_iter().filter_map(|kinds| Some(median_ms(kinds.get(kind)?)));
+            let usual = usual.reduce(f64::max)?;
             let high = self.high_rate(Measure::Latency, usual);
             parts(&spans).all(|part| median_ms(part) > high).then(|| (kind, median_ms(&spans), usual))
         });
         let (kind, level, usual) = slow.max_by(|one, other| one.1.total_cmp(&other.1))?;
-        let note =
-            format!("the median latency of `{kind}` stayed at {level:.0} ms, after {usual:.1} ms in the warm-up");
+        let through = node.map(|node| format!(" through {node}")).unwrap_or_default();
+        let note = format!(
+            "the median latency of `{kind}`{through} stayed at {level:.0} ms, after {usual:.1} ms in the warm-up"
+        );
         (!self.run.records.delays.covers(self.settled.clone(), 10)).then_some(note)
     }
 
@@ -240,7 +251,7 @@ pub(crate) fn level(run: &Run<'_>, measure: Measure) -> Option<Level> {
     let time = comparison.settled.clone();
     let Thresholds { noun, growth_min, .. } = Thresholds::of(measure);
     let (value, owner) = if measure == Measure::Latency {
-        let kinds = comparison.by_kind(&time).into_iter();
+        let kinds = comparison.by_kind(&time, None).into_iter();
         kinds.map(|(kind, spans)| (median_ms(&spans).ceil() as u64, format!("`{kind}`"))).max()?
     } else {
         let level_of = |(node, points): (&str, Vec<UsagePoint>)| {

@@ -22,7 +22,7 @@ pub(super) const PROPERTIES: Properties = Properties {
 
 impl Defect {
     /// Returns the kind of violation, and a name for the copies that have it.
-    fn names(self) -> (&'static str, &'static str) {
+    fn names(self) -> (Kind, &'static str) {
         match self {
             Defect::Unwritten => (Kind::Unwritten, "Keys with a wrong value"),
             Defect::Lost => (Kind::Lost, "Lost keys"),

@@ -4,8 +4,10 @@
 //! replicas.rs    from the polls of a key's replicas
 //! views.rs       from the polls of the nodes' views
 //! operations.rs  from the operations of a counterexample
+//! counters.rs    from the reads of a counter
 //! ```
 
+mod counters;
 mod operations;
 mod replicas;
 mod views;
@@ -27,6 +29,12 @@ use crate::schedule::Topic;
 /// A fault that begins this soon after a change can still prevent its replication.
 const REPLICATION_TIME: u64 = SECOND;
 
+/// A system can do damage this long after a heal, for example when the sides of a partition merge.
+const SETTLING_TIME: u64 = 2 * SECOND;
+
+/// The number of faults from which an onset gets no further suspect.
+const NAMED_MAX: usize = 3;
+
 /// An onset whose faults are not known yet.
 #[derive(Default)]
 struct Located {
@@ -35,11 +43,13 @@ struct Located {
     sentence: Option<String>,
     /// Whether a replica has missed a change. Only then can a later fault be responsible.
     is_missed_change: bool,
+    /// The sentence that tells a loss from a lag.
+    fate: Option<String>,
 }
 
 impl Located {
     fn described(onset: Onset, sentence: String) -> Located {
-        Located { onset, sentence: Some(sentence), is_missed_change: false }
+        Located { onset, sentence: Some(sentence), ..Located::default() }
     }
 
     fn at(time: u64) -> Located {
@@ -57,12 +67,16 @@ pub(super) fn locate(run: &Run<'_>, findings: &mut Findings) -> Vec<Onset> {
     let mut onsets = Vec::new();
     for JudgedVerdict { verdict, .. } in findings.verdicts.iter_mut().filter(matters) {
         let has_rule = findings.rules.iter().any(|rule| rule.model.as_ref() == Some(&verdict.checker));
-        for (position, Located { mut onset, sentence, is_missed_change }) in
+        for (position, Located { mut onset, sentence, is_missed_change, fate }) in
             of_verdict(run, plan, verdict, has_rule).into_iter().enumerate()
         {
             onset.model.clone_from(&verdict.checker);
             onset.kind = verdict.kinds.get(position).map(|found| found.kind.clone()).unwrap_or_default();
             add_faults(plan, faults, &mut onset, is_missed_change);
+            if onset.key.is_some() && verdict.checker != CONVERGENCE {
+                add_healed_fault(faults, &mut onset);
+            }
+            verdict.explanation.extend(fate);
             // Without a fault, the counterexample has all there is to say. A failed recovery names its own fault.
             if position == 0
                 && !faults.is_empty()
@@ -96,7 +110,7 @@ fn of_verdict(run: &Run<'_>, plan: &Plan, verdict: &mut Verdict, has_rule: bool)
         }
         CONVERGENCE if verdict.operations.is_empty() => operations::of_last_changes(run, plan),
         MEMBERSHIP => views::locate(run, plan, verdict),
-        PRELOAD => of_lost_keys(run, plan, verdict),
+        PRELOAD => of_preloaded_keys(run, plan, verdict),
         RESTARTS => Some(at_end(run)),
         _ if let Some(time) = first_match_time(verdict).or(older_difference(verdict)).or(damaged_at(verdict)) => {
             Some(Located::at(time))
@@ -112,15 +126,20 @@ fn at_end(run: &Run<'_>) -> Located {
     Located::at(last_operation.or(run.record.outcome.phases.last().map(|phase| phase.to)).unwrap_or(0))
 }
 
-/// No run watches the preloaded keys, but only a fault that stops a node or moves its data can lose an old key.
-fn of_lost_keys(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Located> {
+/// No run watches the preloaded keys, but only a fault that stops a node or moves its data can lose an old key. Any
+/// fault can undo an overwrite or a delete.
+fn of_preloaded_keys(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Located> {
+    let onset = Onset { from: 0, ..at_end(run).onset };
+    if !verdict.kinds.first()?.is(Kind::Lost) {
+        let sentence =
+            "The keys went wrong at an unknown time of the run, because no client reads them before its end.";
+        return (!plan.faults.is_empty()).then(|| Located::described(onset, sentence.to_owned()));
+    }
     let suspects = plan.faults.iter().filter(|planned| crate::schedule::may_stop_nodes(plan, &planned.fault));
     let faults = Vec::from_iter(suspects.map(|planned| planned.id.clone()));
     let sentence =
         "The keys were lost at an unknown time of the run. Only faults that stop a node or move data count here.";
-    let onset = Onset { from: 0, faults, ..at_end(run).onset };
-    (verdict.kinds.first()?.is(Kind::Lost) && !onset.faults.is_empty())
-        .then(|| Located::described(onset, sentence.to_owned()))
+    (!faults.is_empty()).then(|| Located::described(Onset { faults, ..onset }, sentence.to_owned()))
 }
 
 /// Selects the faults of an onset. If it has some already, they are the candidates.
@@ -139,6 +158,19 @@ fn add_faults(plan: &Plan, faults: &[FaultReport], onset: &mut Onset, is_missed_
     let planned = plan.faults.iter().filter(|planned| onset.faults.contains(&planned.id));
     let kinds: BTreeSet<&str> = planned.map(|planned| planned.fault.kind()).collect();
     onset.fault_kinds = kinds.into_iter().map(str::to_owned).collect();
+}
+
+/// Adds the fault that ended just before an onset. It does not count among the kinds, which group similar failures.
+fn add_healed_fault(faults: &[FaultReport], onset: &mut Onset) {
+    let is_recent = |to: u64| to < onset.from && onset.from <= to + SETTLING_TIME;
+    let healed =
+        faults.iter().filter(|fault| fault.from.is_some() && !fault.left_out && fault.to.is_some_and(is_recent));
+    if let Some(fault) = healed.max_by_key(|fault| fault.to)
+        && onset.faults.len() < NAMED_MAX
+        && !onset.faults.contains(&fault.id)
+    {
+        onset.faults.insert(0, fault.id.clone());
+    }
 }
 
 /// Returns the latest loss of a disk before an onset of `convergence`, if a fault like those of the onset had come before

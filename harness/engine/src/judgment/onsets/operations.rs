@@ -6,11 +6,12 @@ use hearsay_checkers::gossip::CONVERGENCE;
 use hearsay_checkers::record::Datum;
 use hearsay_checkers::{Outcome, Verdict};
 use hearsay_plan::Plan;
+use hearsay_workloads::DataKind;
 
 use super::{Located, moment};
 use crate::judgment::Run;
 use crate::judgment::keys::check_each_key;
-use crate::record::Span;
+use crate::record::{Span, final_reads_from};
 use crate::report::Onset;
 
 /// An operation on one key.
@@ -20,6 +21,8 @@ pub(super) struct Access<'a> {
     pub(super) values: Vec<u64>,
     /// Whether the operation read a list of elements.
     is_list: bool,
+    /// The amount or the total of a counter, which may be negative.
+    pub(super) amount: Option<i64>,
 }
 
 impl Access<'_> {
@@ -27,7 +30,7 @@ impl Access<'_> {
         !matches!(self.span.f, "read" | "scan") && self.span.outcome != Outcome::Fail
     }
 
-    fn is_result(&self) -> bool {
+    pub(super) fn is_result(&self) -> bool {
         self.span.f == "read" && self.span.is_ok()
     }
 
@@ -49,11 +52,11 @@ pub(super) fn accesses<'r>(run: &'r Run<'_>, selects: impl Fn(&str) -> bool) -> 
     for (position, span) in run.spans().iter().enumerate() {
         let Some(key) = span.key.filter(|key| selects(key)) else { continue };
         let access = match registers.get(position) {
-            Some(operation) => Access { span, values: Vec::from_iter(operation.value), is_list: false },
+            Some(operation) => Access { span, values: Vec::from_iter(operation.value), is_list: false, amount: None },
             None => {
                 let datum = if span.f == "read" { recorded[position].value() } else { recorded[position].argument() };
                 let values = datum.items().unwrap_or(std::slice::from_ref(datum)).iter().filter_map(number).collect();
-                Access { span, values, is_list: datum.items().is_some() }
+                Access { span, values, is_list: datum.items().is_some(), amount: datum.as_int() }
             }
         };
         by_key.entry(key).or_default().push(access);
@@ -70,7 +73,16 @@ pub(super) fn of_counterexample(run: &Run<'_>, verdict: &Verdict) -> Option<Loca
     let to = involved.iter().map(|span| span.time.end).max()?;
     let key = involved[0].key.filter(|key| involved.iter().all(|span| span.key == Some(*key) && span.steps.is_empty()));
 
-    key.and_then(|key| of_wrong_read(run, key, &involved)).or_else(|| {
+    let narrowed = key.and_then(|key| {
+        let all = accesses(run, |other| other == key).remove(key)?;
+        let is_counter = run.plan?.workload.kind() == DataKind::Counter;
+        if is_counter {
+            super::counters::locate(key, &all, involved.last()?)
+        } else {
+            of_wrong_read(run, key, &all, &involved)
+        }
+    });
+    narrowed.or_else(|| {
         let sentence = format!("The operations of the violation ran from {} to {}.", moment(from), moment(to));
         Some(Located::described(Onset { key: key.map(str::to_owned), from, to, ..Onset::default() }, sentence))
     })
@@ -78,10 +90,14 @@ pub(super) fn of_counterexample(run: &Run<'_>, verdict: &Verdict) -> Option<Loca
 
 /// Narrows a counterexample that ends with a read which misses an earlier result. Other reads through the same node
 /// may have had that result or a newer one later, or may have missed it sooner.
-fn of_wrong_read(run: &Run<'_>, key: &str, involved: &[&Span<'_>]) -> Option<Located> {
-    let all = accesses(run, |other| other == key).remove(key)?;
+fn of_wrong_read(run: &Run<'_>, key: &str, all: &[Access<'_>], involved: &[&Span<'_>]) -> Option<Located> {
     let find = |span: &Span<'_>| all.iter().find(|access| access.span.index == span.index);
-    let wrong = find(involved.last()?).filter(|last| last.is_result())?;
+    let last = find(involved.last()?)?;
+    // The counterexample of a lost element may consist of its add alone.
+    let wrong = if last.span.f == "add" { all.iter().rfind(|read| read.is_result())? } else { last };
+    if !wrong.is_result() {
+        return None;
+    }
     let earlier = involved.iter().filter(|span| span.is_ok() && span.time.end <= wrong.span.time.start);
     let known = find(earlier.max_by_key(|span| span.time.end)?)?;
     let is_comparable = match known.span.f {
@@ -104,6 +120,44 @@ fn of_wrong_read(run: &Run<'_>, key: &str, involved: &[&Span<'_>]) -> Option<Loc
     let is_same = |read: &&Access<'_>| if wrong.is_list { !read.shows(known) } else { read.values == wrong.values };
     let first = reads().filter(is_same).find(|read| read.span.time.start >= right.time.end).unwrap_or(wrong).span;
 
+    let fate = if wrong.is_list { None } else { describe_fate(run, all, known, wrong) };
+    Some(Located { fate, ..between(key, right, first) })
+}
+
+/// Tells whether the result of `known`, which the read `wrong` missed, was late or lost. A later write can hide that.
+fn describe_fate(run: &Run<'_>, all: &[Access<'_>], known: &Access<'_>, wrong: &Access<'_>) -> Option<String> {
+    let value = known.values.first()?;
+    let later = || all.iter().filter(|read| read.is_result() && read.span.time.start >= wrong.span.time.end);
+    if let Some(read) = later().find(|read| read.shows(known)) {
+        let time = moment(read.span.time.end);
+        return Some(format!(
+            "The value {value} was late, not lost: a read returned it at {time} ({}).",
+            read.span.index
+        ));
+    }
+
+    let final_reads_from = final_reads_from(run.case)?;
+    let finals = || all.iter().filter(|read| read.span.f == "read" && read.span.time.start >= final_reads_from);
+    let answered = BTreeSet::from_iter(finals().filter(|read| read.is_result()).map(|read| read.span.node));
+    let is_complete = !answered.is_empty() && finals().all(|read| answered.contains(&read.span.node));
+    let source = all.iter().find(|change| change.is_change() && change.values == known.values)?;
+    // Any change that had not ended before the write began may have replaced it.
+    let may_replace = |change: &Access<'_>| {
+        change.span.index != source.span.index
+            && (!change.span.is_ok() || change.span.time.end >= source.span.time.start)
+    };
+    let is_explained =
+        |read: &Access<'_>| all.iter().any(|it| it.is_change() && it.values == read.values && may_replace(it));
+    let is_gone = |read: &Access<'_>| !read.shows(known) && !is_explained(read);
+    (is_complete && finals().filter(|read| read.is_result()).all(is_gone)).then(|| {
+        format!(
+            "The write of {value} was lost: no later read returned it, not even the final reads through every node."
+        )
+    })
+}
+
+/// Returns the period from the last observation of a key that was right to the first that was wrong.
+pub(super) fn between(key: &str, right: &Span<'_>, first: &Span<'_>) -> Located {
     let describe = |span: &Span<'_>| {
         let via = span.node.map(|node| format!(" via {node}")).unwrap_or_default();
         format!("the {}{via} ({})", span.f, span.index)
@@ -119,7 +173,7 @@ fn of_wrong_read(run: &Run<'_>, key: &str, involved: &[&Span<'_>]) -> Option<Loc
         describe(first)
     );
     let onset = Onset { key: Some(key.to_owned()), node: first.node.map(str::to_owned), from, to, ..Onset::default() };
-    Some(Located::described(onset, sentence))
+    Located::described(onset, sentence)
 }
 
 /// Locates differing replicas that no run has polled. The key whose last change is oldest has been wrong the longest.

@@ -6,6 +6,7 @@
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use hearsay_checkers::gossip::ACKNOWLEDGED_WRITES;
 use hearsay_checkers::{
     Case, CheckOptions, Figure, Judgement, Kind, LOSS_KINDS, Needs, Properties, Reason, Timing, Verdict,
     has_complete_final_polls, judge, lost_writes,
@@ -19,12 +20,18 @@ use crate::record::final_reads_from;
 
 /// Returns whether the final reads decide if a model lacks data.
 fn is_decided_at_end(model: &str) -> bool {
-    matches!(properties(model).needs, Needs::FinalState | Needs::FinalSetOfEachNode)
+    model == ACKNOWLEDGED_WRITES || matches!(properties(model).needs, Needs::FinalState | Needs::FinalSetOfEachNode)
 }
 
 /// Returns whether any of the plan's models depends on the final state.
 pub fn checks_final_state(plan: &Plan) -> bool {
-    plan.expect.keys().any(|model| is_decided_at_end(model)) || checks_commits(plan)
+    models_of_final_reads(plan).next().is_some() || checks_commits(plan)
+}
+
+/// Returns the plan's models that the final reads decide. Hearsay's own nodes list their registers instead.
+fn models_of_final_reads(plan: &Plan) -> impl Iterator<Item = &String> {
+    let is_listed = |model: &str| model == ACKNOWLEDGED_WRITES && plan.abilities().lists_entries;
+    plan.expect.keys().filter(move |model| is_decided_at_end(model) && !is_listed(model))
 }
 
 /// Returns whether the final reads must show every acknowledged change although the workload's
@@ -58,11 +65,11 @@ pub fn is_data_missing(plan: &Plan, case: &Case) -> bool {
     }
 
     let options = CheckOptions { data: plan.workload.data_options(), ..Default::default() };
-    let models = plan.expect.keys().filter(|model| is_decided_at_end(model));
-    models.flat_map(|model| judge(case, &[model], &options).unwrap_or_default()).any(|verdict| {
+    models_of_final_reads(plan).flat_map(|model| judge(case, &[model], &options).unwrap_or_default()).any(|verdict| {
         // `total-queue` is unknown if indeterminate dequeues may explain the elements that it lacks.
         let has_ambiguous_loss = verdict.judgement == Judgement::Unknown && verdict.figure(Figure::Lost) > Some(0.0);
         has_ambiguous_loss
+            || (verdict.checker == ACKNOWLEDGED_WRITES && verdict.judgement == Judgement::Violated)
             || verdict.kinds.iter().filter_map(|found| found.known()).any(|kind| is_late_data(&verdict.checker, kind))
             || require_every_node(case, &verdict).is_some()
     })

@@ -217,10 +217,14 @@ pub(super) fn check_maelstrom(
 /// program can supply enough of it for `convergence`. `subject` is `None` if it could not be loaded.
 pub(super) fn requires_own_node(checker: &str, workload: Option<&WorkloadSpec>, subject: Option<&Subject>) -> bool {
     let has_local_reads = matches!(workload, Some(WorkloadSpec::Register(_) | WorkloadSpec::Broadcast(_)))
-        && subject.is_none_or(|subject| subject.client.program().is_some());
+        && subject.is_none_or(|subject| subject.client.is_user_defined());
     match checker {
         "convergence" => !has_local_reads,
         "hints-drained" => subject.is_some_and(|subject| !subject.reports_pending_work()),
-        _ => checker == "acknowledged-writes" || hearsay_workloads::end_checkers().any(|it| it == checker),
+        // The final reads of a system with siblings return several values, which only `convergence` interprets.
+        "acknowledged-writes" => {
+            subject.is_some_and(|subject| subject.write_order() == crate::subject::WriteOrder::Siblings)
+        }
+        _ => hearsay_workloads::end_checkers().any(|it| it == checker),
     }
 }

@@ -33,11 +33,11 @@ fn limits(plan: &Plan) -> String {
 }
 
 /// Returns the sections that precede the steps, and the subject's file if the scenario needs one.
-pub(super) fn write(plan: &Plan, about: &str) -> Result<(String, Option<String>), NotExpressible> {
+pub(super) fn write(plan: &Plan, about: &str, directory: &Path) -> Result<(String, Option<String>), NotExpressible> {
     let mut sections = FlowMap::default();
     sections.add("campaign", string(&plan.campaign));
     sections.add("about", string(about));
-    let file = plan.subject.as_ref().and_then(|subject| add_subject(plan, subject, &mut sections));
+    let file = plan.subject.as_ref().and_then(|subject| add_subject(plan, subject, directory, &mut sections));
     sections.add_some("cluster", plan.subject.is_none().then(|| own_cluster(plan)));
     sections.add_some("zones", (!plan.zones.is_empty()).then(|| zones(plan)));
     sections.add_some("disk", (!plan.disk.is_empty()).then(|| flow(&serialized(&plan.disk))));
@@ -88,21 +88,32 @@ pub(super) fn expectations(plan: &Plan) -> String {
     format!("expect: {expect}\n")
 }
 
-/// Adds `subject`, `parameters` and `cluster`. Returns the subject's file unless a shipped subject matches.
-fn add_subject(plan: &Plan, subject: &Subject, sections: &mut FlowMap) -> Option<String> {
+/// Adds `subject`, `parameters` and `cluster`. Returns a copy of the subject unless the scenario can refer to the user's
+/// file or to a shipped subject. With such a reference, the scenario sees a later fix.
+fn add_subject(plan: &Plan, subject: &Subject, directory: &Path, sections: &mut FlowMap) -> Option<String> {
     let mut subject = subject.clone();
     subject.faults.retain(|name, _| !name.starts_with(COMMAND_PREFIX));
-    let shipped =
-        hearsay_workloads::subject(&subject.name).and_then(|_| subject::load(&subject.name, Path::new("")).ok());
-    let shipped = shipped
-        .filter(|shipped| configured_like(shipped.clone(), &subject) == configured_like(subject.clone(), &subject));
+    let mut reference = subject.name.clone();
+    let original = match subject.loaded_from.take() {
+        Some(mut file) => {
+            let loaded = subject::load(&file.to_string_lossy(), Path::new("")).ok();
+            super::make_relative(&mut file, directory);
+            reference = file.display().to_string();
+            loaded
+                .filter(|loaded| loaded.name == subject.name && loaded.parameters.keys().eq(subject.parameters.keys()))
+        }
+        None => hearsay_workloads::subject(&subject.name)
+            .and_then(|_| subject::load(&subject.name, Path::new("")).ok())
+            .filter(|shipped| configured_like(shipped.clone(), &subject) == configured_like(subject.clone(), &subject)),
+    };
 
-    sections.add("subject", string(if shipped.is_some() { &subject.name } else { SUBJECT_FILE }));
+    sections.add("subject", string(if original.is_some() { &reference } else { SUBJECT_FILE }));
     let mut parameters = FlowMap::default();
     for (name, value) in &mut subject.parameters {
         // The scenario names the values that a seed has chosen, and the subject's file keeps its defaults.
         let varied = plan.varied.iter().find(|it| it.is_parameter && it.name == *name && !it.is_default());
-        let is_changed = shipped.as_ref().is_some_and(|shipped| shipped.parameters.get(name) != Some(value));
+        let is_changed = original.as_ref().is_some_and(|original| original.parameters.get(name) != Some(value))
+            && !subject.secret_sources.keys().any(|id| value.contains(&format!("{{secret.{id}}}")));
         parameters.add_some(name, (is_changed || varied.is_some()).then(|| string(value)));
         if let Some(varied) = varied {
             varied.default_value().clone_into(value);
@@ -111,8 +122,18 @@ fn add_subject(plan: &Plan, subject: &Subject, sections: &mut FlowMap) -> Option
     sections.add_some("parameters", (!parameters.0.is_empty()).then_some(parameters));
 
     let nodes = count(&plan.cluster.members);
-    sections.add_some("cluster", (nodes != subject.nodes).then(|| format!("{{nodes: {nodes}}}")));
-    shipped.is_none().then(|| serde_yaml::to_string(&subject).expect("a subject always serializes"))
+    let stated = original.as_ref().unwrap_or(&subject);
+    let mut roles = FlowMap::default();
+    for (name, role) in subject.roles.iter() {
+        let is_changed = stated.roles.get(name).is_some_and(|stated| stated.nodes != role.nodes);
+        roles.add_some(name, is_changed.then_some(role.nodes));
+    }
+    if !roles.0.is_empty() {
+        sections.add("cluster", format!("{{roles: {roles}}}"));
+    } else if nodes != stated.nodes {
+        sections.add("cluster", format!("{{nodes: {nodes}}}"));
+    }
+    original.is_none().then(|| serde_yaml::to_string(&subject).expect("a subject always serializes"))
 }
 
 /// Gives a subject the choices that a campaign has made for `other`.

@@ -25,7 +25,7 @@ pub struct ScenarioFiles {
     pub scenario: String,
     /// The number of entries under `steps`.
     pub steps: usize,
-    /// The contents of [`SUBJECT_FILE`], unless the system is Hearsay's own node or an unchanged shipped subject.
+    /// The contents of [`SUBJECT_FILE`], if the scenario cannot refer to the original subject.
     pub subject: Option<String>,
 }
 
@@ -50,7 +50,7 @@ impl ScenarioFiles {
                 }
             }
         });
-        let (header, subject) = header::write(plan, about)?;
+        let (header, subject) = header::write(plan, about, directory)?;
         let steps = steps::write(plan);
         let lines: String = steps.iter().map(|step| format!("  - {}\n", step.replace('\n', "\n    "))).collect();
         let scenario = format!("{header}steps:\n{lines}{}", header::expectations(plan));

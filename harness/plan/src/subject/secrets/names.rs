@@ -4,8 +4,8 @@
 const ENDINGS: [&str; 7] = ["password", "passwd", "passphrase", "secret", "token", "apikey", "requirepass"];
 /// The last words of secret names.
 #[rustfmt::skip]
-const LAST_WORDS: [&str; 14] = [
-    "_pass", "_pwd", "_credentials", "_api_key", "_access_key", "_secret_key", "_private_key", "_license_key",
+const LAST_WORDS: [&str; 15] = [
+    "_authorization", "_pass", "_pwd", "_credentials", "_api_key", "_access_key", "_secret_key", "_private_key", "_license_key",
     "_encryption_key", "_signing_key", "_master_key", "_secret_key_base", "_erlang_cookie", "_rediscli_auth",
 ];
 /// The last words of ordinary settings that have such an ending.

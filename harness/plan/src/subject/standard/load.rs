@@ -146,5 +146,5 @@ fn mix(subject: &Subject, workload: &str, needs: Needs, shape: &CampaignShape) -
 fn may_skip_cold_keys(subject: &Subject, workload: &str) -> bool {
     subject.promised_checkers(workload).contains_key("eventual")
         && !subject.levels.names(Direction::Write).is_empty()
-        && matches!(subject.client, Client::Program { shared: true, .. })
+        && matches!(subject.client, Client::Program { shared: true, .. } | Client::Http(_))
 }

@@ -57,7 +57,8 @@ pub(crate) struct StandardCampaign {
 
 /// Returns whether `text` is a subject file rather than a campaign file.
 pub(crate) fn is_subject(text: &str) -> bool {
-    ["start", "client", "roles", "image"].iter().any(|key| has_key(text, key)) && !has_key(text, "campaign")
+    ["start", "client", "roles", "image", "extends", "ready", "promises"].iter().any(|key| has_key(text, key))
+        && !has_key(text, "campaign")
 }
 
 /// Returns the promised workloads that have a standard campaign. The first is the default.

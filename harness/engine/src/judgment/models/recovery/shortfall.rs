@@ -179,7 +179,7 @@ impl<'a> Shortfall<'a> {
     }
 
     /// Returns the kind of violation.
-    pub(super) fn kind(&self) -> &'static str {
+    pub(super) fn kind(&self) -> Kind {
         match self {
             Shortfall::Everything(_) => Kind::NoService,
             Shortfall::Nodes(_) => Kind::UnavailableNode,

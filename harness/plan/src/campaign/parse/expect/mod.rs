@@ -243,6 +243,10 @@ fn why_unavailable(model: &str, workload: &WorkloadSpec, context: &Context<'_>) 
             and runs the `register` or `broadcast` workload"
                 .to_owned()
         }
+        true if model == "acknowledged-writes" => {
+            "`acknowledged-writes` is not applicable with `write_order: siblings`; `convergence` finds lost siblings"
+                .to_owned()
+        }
         true if model == "hints-drained" => {
             "`hints-drained` is not applicable to a subject unless it has `pending_work: true`".to_owned()
         }
