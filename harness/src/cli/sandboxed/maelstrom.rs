@@ -78,7 +78,7 @@ struct TestArgs {
     /// The distribution of the latency [default: constant]
     #[arg(long, value_name = "KIND", value_parser = ["constant", "uniform", "exponential"])]
     latency_dist: Option<String>,
-    /// The faults to inject, separated by commas. Maelstrom itself supports only `partition`
+    /// The faults to inject, separated by commas
     #[arg(long, value_name = "FAULTS", value_delimiter = ',')]
     nemesis: Vec<Nemesis>,
     /// The mean duration of a fault, and of the pause between faults, in seconds [default: 10]

@@ -462,3 +462,20 @@ fn a_skip_names_the_test_and_fails_in_ci() {
     run(command.env_remove("CI")).expect_code(0).expect_output(&format!("SKIPPED {test}: cannot start redis-server"));
     run(command.env("CI", "true")).expect_code(101).expect_output("must not be skipped");
 }
+
+#[test]
+fn postgres_runs_the_statements_of_the_user() {
+    let Some(_programs) = postgres_programs() else { return };
+    let place = TestDirectory::new();
+    place.file("carts.sql", "CREATE TABLE carts (customer uuid PRIMARY KEY, total numeric(20, 2));\n");
+    let subject = |conflict: &str| {
+        format!(
+            "subject: carts\nextends: postgres\nschema: carts.sql\nstatements:\n  register:\n    \
+             read: SELECT total FROM carts WHERE customer = :key\n    \
+             write: INSERT INTO carts VALUES (:key, :value) ON CONFLICT (customer) DO {conflict}\n"
+        )
+    };
+    let keys = "workload: {register: {keys: 3, mix: {read: 1, write: 1}}}\nphases: {warmup: 2s}\nexpect: {linearizable: holds}";
+    run(&place, &subject("UPDATE SET total = :value"), keys).expect_code(0);
+    run(&place, &subject("NOTHING"), keys).expect_code(1).expect_output("linearizable: violated");
+}

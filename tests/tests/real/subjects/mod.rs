@@ -9,3 +9,4 @@ mod node_hosts;
 mod register_clients;
 mod services;
 mod workloads;
+mod without_code;

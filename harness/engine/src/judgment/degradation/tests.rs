@@ -12,7 +12,7 @@ fn run(limits: &str, latency_ms: fn(u64) -> u64, change: fn(u64, &mut ResourceSa
     let line = |number: u64| {
         let time_ms = number * 100;
         let end_ms = time_ms + latency_ms(time_ms.saturating_sub(4_000));
-        format!("p{} w k{}={} [{time_ms}..{end_ms}] ok @n1\n", number % 10, number % 5, number + 1)
+        format!("p{} w k{}={} [{time_ms}..{end_ms}] ok @n{}\n", number % 10, number % 5, number + 1, number % 3 + 1)
     };
     let phases = "phase warmup [0..3000]\nphase faults [3000..4000]\nphase healed [4000..20000]\n";
     let history = String::from_iter((0..200).map(line)) + phases + "fault f1 [3000..4000]";
@@ -64,6 +64,8 @@ fn leak(age_ms: u64, sample: &mut ResourceSample) {
 fn a_lasting_latency_is_noted_unless_the_machine_explains_it() {
     let note = "the median latency of `write` stayed at 300 ms, after 2.0 ms in the warm-up";
     assert_eq!(notes(run("", slow, |_, _| ())), note);
+    let of_one_node = notes(run("", |age| if age % 300 == 0 { slow(age) } else { 2 }, |_, _| ()));
+    assert_eq!(of_one_node, note.replace("stayed", "through n2 stayed"));
     assert_eq!(notes(run("", |age| if age < 11_000 { slow(age) } else { 2 }, |_, _| ())), "", "it ends");
     assert_eq!(notes(run("", |age| slow(age) / 10 + 1, |_, _| ())), "", "it is small");
     assert_eq!(notes(run("", |_| 300, |_, _| ())), "", "it is usual");
