@@ -220,7 +220,7 @@ impl HistoryBuilder {
 
 impl HistoryError {
     /// Whether the event may be valid but is in the wrong position, as in a file that was
-    /// concatenated or sorted. [`crate::formats::import::read_recording`] may be able to reorder
+    /// concatenated or sorted. `hearsay_import::read_recording` may be able to reorder
     /// such a file.
     pub fn is_out_of_order(&self) -> bool {
         self.is_misplaced

@@ -1,7 +1,8 @@
 //! Decides what a read means if it returns nil or 0. No other module makes that decision.
 //!
 //! In most formats, nil means that the key was absent. In the register tests of Knossos, Jepsen's
-//! linearizability checker, nil means that the result of the read is unknown.
+//! linearizability checker, nil means that the result of the read is unknown. The user can choose either
+//! meaning. In a transaction, nil is always the initial state, because the read cannot be left out alone.
 //!
 //! The registers of many systems start at 0 instead of nil. That is possible only if no read finds a
 //! key absent.
@@ -15,6 +16,11 @@ use super::recording::{Process, Reading};
 
 /// The assumption that a verdict lists if registers start at 0.
 pub const INITIAL_ZERO_ASSUMPTION: &str = "Each register held 0 before its first write.";
+
+/// The meaning of a nil read in the log of a run, unless the user has chosen one.
+pub const NIL_IN_RUNS: NilReads = NilReads::Absent;
+/// The meaning of a nil read of a set, a counter or another object that can be empty, unless the user has chosen one.
+pub const NIL_OF_OBJECTS: NilReads = NilReads::Absent;
 
 /// Whether an event is the completion of a read that returned nil.
 #[inline]
@@ -85,7 +91,8 @@ impl<'r> History<'r> {
 
     /// Returns the meaning of nil reads, unless the user has `chosen` one.
     pub fn nil_reads(&self, chosen: Option<NilReads>) -> NilReads {
-        chosen.unwrap_or_else(|| self.read_evidence().nil_reads(self.source.format, &self.source.reading))
+        let of_file = || self.read_evidence().nil_reads(self.source.format, &self.source.reading);
+        chosen.unwrap_or_else(|| if self.is_run_log() { NIL_IN_RUNS } else { of_file() })
     }
 
     /// Whether nothing rules out that registers start at 0.

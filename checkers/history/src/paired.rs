@@ -19,7 +19,7 @@ use super::transactions::{TransactionHistory, TransactionsError};
 
 /// The operations of all clients, each with its invocation and its completion.
 ///
-/// A history is built once for a check ([`Case`](crate::Case) has the sources), and may borrow large
+/// A history is built once for a check (`Case` has the sources), and may borrow large
 /// values from its source. A check under other assumptions gets an edited copy.
 #[derive(Clone, Debug, Default)]
 pub struct History<'r> {

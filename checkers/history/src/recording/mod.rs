@@ -1,6 +1,6 @@
 //! A history from any system: one [`Record`] per event, with arbitrary values ([`Datum`]).
 //!
-//! [`crate::formats::import`] reads a file into a [`Recording`], and pairs its records into
+//! `hearsay_import` reads a file into a [`Recording`], and pairs its records into
 //! [`RecordedOperation`]s to interpret them. The models check the [`History`](super::History) that
 //! is built from the result. The types follow `jepsen.history`.
 //!

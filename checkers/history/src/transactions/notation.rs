@@ -1,4 +1,4 @@
-//! A small text format for transactions, a part of the format for cases ([`crate::formats::dsl`]).
+//! A small text format for transactions, a part of the format for cases (`hearsay_checkers::dsl`).
 //!
 //! ```text
 //! # process, txn, operations, [begin..end] in milliseconds, outcome (default ok)

@@ -11,6 +11,8 @@ pub struct Properties {
     pub timing: Timing,
     /// Whether the model examines the values in the history, so that a lost or corrupt value violates it.
     pub checks_values: bool,
+    /// Whether a read of nil stands for an empty object, even in a format in which a register's nil is an unknown result.
+    pub reads_nil_as_empty: bool,
     /// The operations outside a counterexample that can refute it.
     pub refuted_by: RefutedBy,
     /// The order in which the model compares the writes of a key.
@@ -29,6 +31,7 @@ impl Properties {
         needs: Needs::History,
         timing: Timing::Independent,
         checks_values: true,
+        reads_nil_as_empty: false,
         refuted_by: RefutedBy::Any,
         write_order: OrderOfWrites::Unused,
         has_short_search: false,

@@ -5,9 +5,9 @@
 //! model would ignore does not fit, because it might reveal an anomaly, or show that the function
 //! means something else in this workload.
 //!
-//! [`crate::applicable`] selects a model only if every operation fits. If the user names a model,
-//! [`crate::selection::preparation`] runs it on the operations that fit, and
-//! [`crate::selection::unrecognized`] decides what that verdict says about the complete history.
+//! `applicable` selects a model only if every operation fits. If the user names a model,
+//! `selection::preparation` runs it on the operations that fit, and
+//! `selection::unrecognized` decides what that verdict says about the complete history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -84,7 +84,7 @@ pub enum Problem {
     Argument(Shape),
     /// The result does not have this shape.
     Result(Shape),
-    /// See [`Vocabulary::conflicts`].
+    /// See `Vocabulary::conflicts`.
     Conflict(&'static str),
 }
 
@@ -144,7 +144,7 @@ impl Vocabulary {
     }
 
     /// Whether the operation would fit as the only operation of a history. This does not apply
-    /// [`accept_constants`], which needs all operations.
+    /// `accept_constants`, which needs all operations.
     pub fn fits_alone(&self, operation: &PairedOperation<'_>) -> bool {
         self.problem(operation).is_none() && (self.conflicts)(Operations::Only(*operation)).is_empty()
     }

@@ -3,7 +3,7 @@
 //!
 //! An operation belongs to the phase in which it began. An outage lasts from the first invocation
 //! after a success until the next success, so idle clients cause no outage. The limits are in
-//! [`crate::AvailabilityBounds`]. A phase with too few operations is skipped, and the verdict is
+//! `AvailabilityBounds`. A phase with too few operations is skipped, and the verdict is
 //! unknown if every phase is skipped.
 
 use std::collections::BTreeMap;

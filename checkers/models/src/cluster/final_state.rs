@@ -2,7 +2,7 @@
 //! acknowledged changes that are definitely lost. A *change* is a write or a delete.
 //!
 //! A change may be superseded by a concurrent or later change. It is lost if it definitely
-//! [replaced](super::write_order) every stored value. These rules apply to the scans of Hearsay's
+//! replaced every stored value. These rules apply to the scans of Hearsay's
 //! nodes and to the polls of a subject.
 
 use std::collections::{BTreeMap, BTreeSet};

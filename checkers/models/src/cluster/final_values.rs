@@ -10,7 +10,7 @@ use super::acknowledged_writes;
 use crate::checker::final_reads::{self, Attempt, Finality, LastChange};
 use crate::checker::read_results::is_read;
 use crate::checker::vocabulary::Vocabulary;
-use crate::checker::{Checker, Domain, per_key};
+use crate::checker::{Checker, Domain, Properties, per_key};
 use crate::registers::atomicity::linearizable;
 use crate::verdict::kind::Kind;
 use crate::verdict::options::CheckOptions;
@@ -27,6 +27,7 @@ use hearsay_history::util::text::{capitalized, counted};
 pub(crate) const DURABLE: Checker = Checker {
     name: "final-values",
     domain: Domain::Data(|_| false, &OPERATIONS),
+    properties: Properties { reads_nil_as_empty: true, ..acknowledged_writes::CHECKER.properties },
     check: |history, context| check(history, context.options, false),
     ..acknowledged_writes::CHECKER
 };

@@ -36,7 +36,7 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Kingsbury, Jepsen: tests.bank",
     domain: Domain::Data(applies, &OPERATIONS),
     order: TimeOrder::Known { in_sessions: None },
-    properties: Properties { refuted_by: RefutedBy::Nothing, ..Properties::DEFAULT },
+    properties: Properties { reads_nil_as_empty: true, refuted_by: RefutedBy::Nothing, ..Properties::DEFAULT },
     check,
 };
 

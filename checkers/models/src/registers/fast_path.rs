@@ -4,7 +4,7 @@
 //! weaker model. It is also cheap to prove. This module tries that proof first. If the proof fails,
 //! nothing is concluded, and the caller runs the full check.
 //!
-//! The proof is the *zone test* ([`crate::registers::zones`]). A *change* is a write or delete, and
+//! The proof is the *zone test* (`registers::zones`). A *change* is a write or delete, and
 //! a *version* is the state that one change produced. The zone of a version is the period in which
 //! the version was written and read. The test passes if the zones allow the versions of each key to
 //! be put in one order.

@@ -174,7 +174,7 @@ pub(crate) fn note(name: &str) -> Option<String> {
     })
 }
 
-/// Returns every additional name that [`crate::find`] accepts, each with a description of what is
+/// Returns every additional name that `find` accepts, each with a description of what is
 /// checked.
 ///
 /// ```

@@ -1,10 +1,10 @@
 //! Selects the models that apply to a history.
 //!
-//! Each model recognizes its workload by characteristic functions and values ([`Domain`]), which
+//! Each model recognizes its workload by characteristic functions and values (`Domain`), which
 //! makes it a *candidate*. A history that no other model recognizes is a candidate for the
 //! register models. A candidate is selected only if every client operation either fits its
 //! *vocabulary*, the set of operations that it understands ([`crate::checker::vocabulary`]), or can
-//! be skipped ([`crate::selection::unrecognized`]).
+//! be skipped (`selection::unrecognized`).
 
 use std::borrow::Cow;
 
@@ -132,7 +132,7 @@ pub fn closest_model(recording: &Recording) -> Option<Misfit> {
     ranked.min_by_key(|(distance, _)| *distance).map(|(_, misfit)| misfit)
 }
 
-/// Whether a [`Domain::Exclusive`] model applies to the history.
+/// Whether a `Domain::Exclusive` model applies to the history.
 pub fn is_claimed(history: &History<'_>) -> bool {
     Workload::of(history).exclusive_model().is_some()
 }

@@ -4,7 +4,7 @@
 //! Every model is checked with the caller's options, so its verdict is the same as when it is
 //! checked alone. A model that is weaker than one that holds also holds, and a model that is
 //! stronger than a violated one is also violated (Viotti and Vukolic 2016; Bouajjani et al. 2017;
-//! [`Level::implies`]). Some options suspend an implication; see [`is_conditional`]. The session
+//! [`Level::implies`]). Some options suspend an implication; see `is_conditional`. The session
 //! guarantees here require a single version order per key, as last-write-wins provides. PRAM,
 //! causal consistency and causal memory do not, so they do not imply the session guarantees.
 

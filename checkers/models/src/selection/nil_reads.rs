@@ -19,12 +19,13 @@ use hearsay_history::recording::interpretation::NilReads;
 /// Checks a history, and interprets nil reads according to the options or the format.
 pub(crate) fn check_model(checker: &Checker, history: &History<'_>, context: &Context<'_>) -> Verdict {
     let check = |history: &History<'_>| uncertain_order::check_model(checker, history, context);
-    // In the log of a run, nil has only one meaning.
-    if (history.is_run_log() && context.options.nil_reads.is_none()) || !history.has_nil_reads() {
+    let meaning = history.nil_reads(context.options.nil_reads);
+    // The clients of a run follow Hearsay's own protocol, so its verdicts need no assumption.
+    let is_certain = history.is_run_log() && context.options.nil_reads.is_none() && meaning == NilReads::Absent;
+    if is_certain || !history.has_nil_reads() {
         return check(history);
     }
     let looser = || check(&history.with_unknown_nil_reads());
-    let meaning = history.nil_reads(context.options.nil_reads);
     let mut verdict = if meaning == NilReads::Unknown { looser() } else { check(history) };
     let is_violated = verdict.judgement == Judgement::Violated;
     // An exhausted budget does not show that the choice matters.

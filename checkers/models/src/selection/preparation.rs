@@ -26,7 +26,7 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
-use hearsay_history::empty_reads::INITIAL_ZERO_ASSUMPTION;
+use hearsay_history::empty_reads::{INITIAL_ZERO_ASSUMPTION, NIL_OF_OBJECTS};
 use hearsay_history::operation::PairedOperation;
 use hearsay_history::recording::conditions::has_condition;
 use hearsay_history::recording::interpretation::NilReads;
@@ -169,11 +169,8 @@ impl<'c> PreparedCase<'c> {
 /// Runs the model. For a register model, also applies the rules for nil reads and for registers that
 /// start at 0.
 pub(super) fn check_history(checker: &Checker, history: &History<'_>, context: &Context<'_>) -> Verdict {
-    // These models take nil for an empty object. Knossos's convention applies only to registers.
-    let reads_nil_as_empty =
-        matches!(checker.name, "set" | "set-full" | "removals" | "counter" | "eventual" | "bank" | "final-values");
-    if reads_nil_as_empty && !context.is_run() {
-        let nil_reads = context.options.nil_reads.or(Some(NilReads::Absent));
+    if checker.properties.reads_nil_as_empty && !context.is_run() {
+        let nil_reads = context.options.nil_reads.or(Some(NIL_OF_OBJECTS));
         let options = CheckOptions { nil_reads, ..context.options.clone() };
         return nil_reads::check_model(checker, history, &context.with_options(&options));
     }

@@ -21,7 +21,7 @@ const OPTIONS_MAX: usize = 3;
 /// Returns the verdict that all plausible readings of an imported history share, or `unknown`.
 ///
 /// `verdict` is the verdict on `case`, and `check` gives the verdict on another reading.
-/// [`judge`](crate::judge) applies this rule itself, so only a model of your own needs it.
+/// `judge` applies this rule itself, so only a model of your own needs it.
 ///
 /// # Errors
 /// Returns the first error of `check`.

@@ -105,7 +105,7 @@ pub fn checkers() -> &'static [Checker] {
     CHECKERS
 }
 
-/// Returns the checker with that name, or with that alias ([`crate::model_aliases`]).
+/// Returns the checker with that name, or with that alias (`model_aliases`).
 pub fn find(name: &str) -> Option<&'static Checker> {
     checkers().iter().find(|checker| checker.name == name).or_else(|| aliases::find(name))
 }

@@ -27,6 +27,7 @@ use crate::verdict::options::CheckOptions;
 use crate::verdict::reason::Reason;
 use crate::verdict::{Judgement, Verdict};
 use hearsay_history::History;
+use hearsay_history::empty_reads::NIL_IN_RUNS;
 use hearsay_history::recording::interpretation::NilReads;
 use hearsay_history::registers::Registers;
 
@@ -62,9 +63,10 @@ pub fn judge_with_semantics(
         |checker: &&Checker| depends_on_sessions(model) || checker.name == monotonic_quorum_reads::CHECKER.name;
     let Some(checker) = find(model).filter(applies) else { return plain(case) };
     // These options reinterpret the history, which only the general route can do. It lacks the semantics.
-    if options.clock_error > 0 || options.nil_reads == Some(NilReads::Unknown) {
+    if options.clock_error > 0 || options.nil_reads.unwrap_or(NIL_IN_RUNS) == NilReads::Unknown {
         let verdict = plain(case)?;
-        let as_recorded = CheckOptions { clock_error: 0, nil_reads: None, orders: None, ..options.clone() };
+        let as_recorded =
+            CheckOptions { clock_error: 0, nil_reads: Some(NilReads::Absent), orders: None, ..options.clone() };
         let recorded = judge_with_semantics(case, model, &as_recorded, semantics)?;
         return Ok(match (verdict.judgement, recorded.judgement) {
             (Judgement::Holds, Judgement::Violated) | (Judgement::Violated, Judgement::Holds) => {

@@ -1,6 +1,6 @@
 //! The isolation levels, and the anomalies that each forbids.
 //!
-//! A level is defined by the dependency cycles that it forbids ([`Cycles`]) and by the [`Scope`] of
+//! A level is defined by the dependency cycles that it forbids (`Cycles`) and by the [`Scope`] of
 //! its additional order: none, session order or real time. The dependencies are ww (wrote a later
 //! version), wr (read from) and rw (read a version that was then overwritten).
 

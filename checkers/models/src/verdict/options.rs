@@ -51,7 +51,7 @@ pub struct CheckOptions {
     /// Functions that the model does not know and that neither change nor read the data. Their
     /// operations are skipped.
     pub ignored_functions: Vec<String>,
-    /// The collector for witness orders. [`crate::linearizations`] sets it.
+    /// The collector for witness orders. `linearizations` sets it.
     #[serde(skip)]
     pub orders: Option<Orders>,
     /// The receiver of progress reports.

@@ -8,5 +8,5 @@ mod launching;
 mod node_hosts;
 mod register_clients;
 mod services;
-mod workloads;
 mod without_code;
+mod workloads;

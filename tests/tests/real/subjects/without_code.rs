@@ -72,7 +72,8 @@ fn a_shrunk_scenario_passes_once_the_subject_is_fixed() {
 #[test]
 fn a_client_that_keeps_exiting_gets_a_note() {
     let place = project();
-    let client = r#"[sh, -c, 'for n in 1 2 3 4 5 6 7 8 9; do read -r line; echo "{\"ok\": null}"; done; read -r line']"#;
+    let client =
+        r#"[sh, -c, 'for n in 1 2 3 4 5 6 7 8 9; do read -r line; echo "{\"ok\": null}"; done; read -r line']"#;
     place.file("dying.yaml", &format!("subject: dying\nextends: subject.yaml\nclient: {{program: {client}}}\n"));
     let keys = "workload: {register: {clients: 1, rate: 50}}\nphases: {warmup: 3s, converge_within: 1s}";
     place.file("campaign.yaml", &format!("campaign: dying\nsubject: dying.yaml\n{keys}\n"));

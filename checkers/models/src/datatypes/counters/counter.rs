@@ -11,8 +11,8 @@
 //! As in Jepsen, a history without reads holds. The verdict is unknown if no operation was
 //! acknowledged, or if a value is not an integer.
 //!
-//! If the increments return values, [`crate::datatypes::counters::increments`] checks the history
-//! instead. A counter that clients also set, reset or delete must be [`linearizable`].
+//! If the increments return values, `datatypes::counters::increments` checks the history
+//! instead. A counter that clients also set, reset or delete must be `linearizable`.
 
 use super::sums::{self, BOUNDS_ONLY, RANGES_MAX, Sums};
 use super::{increments, linearizable};
@@ -39,7 +39,12 @@ pub(crate) const CHECKER: Checker = Checker {
     source: "Kingsbury, Jepsen: checker/counter",
     domain: Domain::Data(applies, &OPERATIONS),
     order: TimeOrder::Needed,
-    properties: Properties { needs: Needs::FinalState, counts: &[("reads", "wrong-sum")], ..Properties::SAFETY },
+    properties: Properties {
+        reads_nil_as_empty: true,
+        needs: Needs::FinalState,
+        counts: &[("reads", "wrong-sum")],
+        ..Properties::SAFETY
+    },
     check: |history, context| check(history, context.options, false),
 };
 

@@ -6,7 +6,7 @@
 //!
 //! Mutual exclusion is not checked, because fencing tokens exist for locks that a holder can lose
 //! without notice. Acquires of a lock that another owner definitely held are only counted;
-//! [`crate::datatypes::locks::mutex`] treats them as violations. The verdict is unknown if fewer
+//! `datatypes::locks::mutex` treats them as violations. The verdict is unknown if fewer
 //! than two acquires returned a token.
 
 use super::check::check_each_lock;

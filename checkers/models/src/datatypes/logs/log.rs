@@ -30,8 +30,8 @@
 //! key, and its *rank* is the number of known offsets below it on that key. A *jump* is a pair of
 //! messages that a client handled consecutively but that are not consecutive in the log.
 //!
-//! [`crate::datatypes::logs::offsets`] determines which messages committed and their slots, and
-//! [`crate::datatypes::logs::sessions`] finds the jumps. The verdict is unknown if no message
+//! `datatypes::logs::offsets` determines which messages committed and their slots, and
+//! `datatypes::logs::sessions` finds the jumps. The verdict is unknown if no message
 //! appears in two operations, or if an operation cannot be parsed.
 
 use std::collections::BTreeMap;

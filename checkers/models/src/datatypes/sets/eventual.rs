@@ -52,6 +52,7 @@ pub(crate) const CHECKER: Checker = Checker {
     domain: Domain::Data(|_| false, &OPERATIONS),
     order: TimeOrder::Needed,
     properties: Properties {
+        reads_nil_as_empty: true,
         needs: Needs::FinalState,
         timing: Timing::Deadline(&[Kind::Lost, Kind::Missing, Kind::Resurrected, Kind::WrongSum]),
         workloads: &["set", "counter"],

@@ -41,6 +41,7 @@ pub(crate) const CHECKER: Checker = Checker {
     domain: Domain::Data(applies, &OPERATIONS),
     order: TimeOrder::Needed,
     properties: Properties {
+        reads_nil_as_empty: true,
         needs: Needs::FinalReads,
         counts: &[("gone_as_due", "resurrected-element"), ("held_as_due", "lost-add")],
         ..Properties::DEFAULT

@@ -41,6 +41,7 @@ pub const CHECKER: Checker = Checker {
     domain: Domain::Data(applies, &OPERATIONS),
     order: TimeOrder::Needed,
     properties: Properties {
+        reads_nil_as_empty: true,
         needs: Needs::FinalSetOfEachNode,
         timing: Timing::Deadline(&[Kind::Lost, Kind::Missing]),
         counts: &[("acknowledged", "lost-add")],

@@ -11,8 +11,8 @@
 //!
 //! Lost elements and duplicates within a read are violations. So is an element that was never
 //! added, except in Jepsen's formats, whose checker ignores those
-//! ([`crate::DataOptions::set_full_unexpected`] overrides this). Stale elements are violations only
-//! if [`crate::DataOptions::set_linearizable`] is set. Without a violation or a stable element, the
+//! (`DataOptions::set_full_unexpected` overrides this). Stale elements are violations only
+//! if `DataOptions::set_linearizable` is set. Without a violation or a stable element, the
 //! verdict is unknown.
 //!
 //! The verdict is also unknown if every read after the last acknowledged add failed, or if only
@@ -47,6 +47,7 @@ pub const CHECKER: Checker = Checker {
     domain: Domain::Data(set::applies, &set::OPERATIONS),
     order: TimeOrder::Needed,
     properties: Properties {
+        reads_nil_as_empty: true,
         needs: Needs::FinalSetOfEachNode,
         timing: Timing::Deadline(&[Kind::Lost, Kind::Missing]),
         counts: &[("stable", "vanished-element")],

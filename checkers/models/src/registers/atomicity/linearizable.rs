@@ -21,8 +21,8 @@
 //! verdict states which algorithm decided.
 //!
 //! A read of `null` does not identify the delete that it observed
-//! ([`crate::registers::versions::graph`]). If the version graph of such a key shows no violation,
-//! the checker tries to build a linearization ([`crate::registers::versions::linearization`]). If that
+//! (`registers::versions::graph`). If the version graph of such a key shows no violation,
+//! the checker tries to build a linearization (`registers::versions::linearization`). If that
 //! fails, it looks for a version order that matches each such read to a delete. That order proves
 //! linearizability: sorting the operations by version, with each write before its reads, respects
 //! real time. If no such order is found, the search decides.

@@ -1,5 +1,5 @@
 //! Checks a guarantee by looking for a cycle in the version graph of each key
-//! ([`crate::registers::versions::graph`]). The graph has a node for each *version*, the state that
+//! (`registers::versions::graph`). The graph has a node for each *version*, the state that
 //! one write or delete produced, and an edge wherever one version must precede another.
 //!
 //! Every edge is a constraint on the version order, so a cycle proves a violation. An acyclic graph

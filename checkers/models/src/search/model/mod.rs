@@ -4,7 +4,7 @@
 //! checked separately. The built-in lock and container models use the same trait, and
 //! `examples/stack.rs` is a template.
 //!
-//! [`AnyOf`] adapts a model that has several possible next states. [`crate::CheckOptions::orders`]
+//! [`AnyOf`] adapts a model that has several possible next states. `CheckOptions::orders`
 //! receives the linearization. If the search exceeds its budget, the verdict is `unknown`. For a
 //! stack or queue, the search tries likely orders first and then all orders, which may be too many
 //! if the container holds many elements.

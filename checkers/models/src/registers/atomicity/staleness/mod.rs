@@ -44,7 +44,7 @@ pub(crate) const CHECKER: Checker = Checker {
 };
 
 /// Measures the staleness of a run without checking it. The verdict is never `violated`, and
-/// [`Staleness::of`](crate::Staleness::of) returns its figures.
+/// `Staleness::of` returns its figures.
 pub fn measure_staleness(case: &Case, options: &CheckOptions) -> Verdict {
     measure(&case.to_register_history(), &Context::new(case, options), |measured| measured.finish())
 }
