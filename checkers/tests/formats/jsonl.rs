@@ -193,7 +193,7 @@ fn the_text_format_reports_errors() {
 
 #[test]
 fn every_model_file_is_registered_once() {
-    let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("../src")];
+    let mut directories = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("../models/src")];
     let mut files: Vec<String> = Vec::new();
     while let Some(directory) = directories.pop() {
         for path in fs::read_dir(&directory).unwrap().map(|entry| entry.unwrap().path()) {

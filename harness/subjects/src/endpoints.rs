@@ -21,7 +21,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use crate::clients::postgres_tables::Tables;
+use crate::tables::Tables;
 
 /// The timeout for a TCP connection. It is shorter than the usual timeout for an operation, so that
 /// an operation on an unreachable node fails instead of being indeterminate.

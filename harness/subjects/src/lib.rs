@@ -47,6 +47,7 @@ mod services;
 mod settle;
 mod setup;
 mod shared_check;
+mod tables;
 mod upgrades;
 mod versions;
 

@@ -4,5 +4,6 @@ workload:
   register: {keys: 4, rate: 100, read_level: local-quorum, write_level: local-quorum}
 phases: {faults: 20s}
 faults:
-  kinds: [partition: {for: 3s}]
+  between: 2s
+  kinds: [partition: {shapes: [isolate-one], for: 3s}]
 expect: {monotonic-quorum-reads: holds}

@@ -30,7 +30,7 @@ use hearsay_history::util::text::{counted, format_value, listed};
 
 /// The `acknowledged-writes` model.
 pub(crate) const CHECKER: Checker = Checker {
-    name: crate::gossip::ACKNOWLEDGED_WRITES,
+    name: "acknowledged-writes",
     meaning: "No acknowledged write or delete is lost: the final value of each key is not older than any \
         acknowledged write or delete of that key.",
     source: "Kingsbury, Jepsen: lost updates",

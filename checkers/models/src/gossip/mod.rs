@@ -33,7 +33,7 @@ pub const BROADCAST: &str = "broadcast";
 /// The name of the model in which all nodes end with the same state.
 pub const CONVERGENCE: &str = "convergence";
 /// The name of the model that looks for lost writes in the final values.
-pub const ACKNOWLEDGED_WRITES: &str = "acknowledged-writes";
+pub const ACKNOWLEDGED_WRITES: &str = crate::cluster::acknowledged_writes::CHECKER.name;
 const MEMBERSHIP: &str = "membership";
 
 #[cfg(test)]

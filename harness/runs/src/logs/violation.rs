@@ -114,6 +114,12 @@ impl Violation {
             times = markers.iter().filter_map(|entry| entry.time).chain(faults).collect();
             operations.extend(markers);
             operations.sort_by_key(|entry| entry.time);
+        } else if times.is_empty()
+            && let Some(onset) = report.onset_of(finding.model())
+        {
+            times.extend(
+                report.faults_of(onset).flat_map(|fault| [fault.from, fault.to]).flatten().map(|time| time as i64),
+            );
         }
         times.sort_unstable();
 

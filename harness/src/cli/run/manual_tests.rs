@@ -96,6 +96,10 @@ fn every_complete_campaign_is_valid() {
         fs::copy(repository().join("harness/subjects/examples").join(example), directory.path().join(name)).unwrap();
     }
 
+    for name in ["carts.yaml", "carts.cql"] {
+        fs::copy(repository().join("tests/systems/cassandra").join(name), directory.path().join(name)).unwrap();
+    }
+
     let mut blocks = code();
     blocks.retain(|(_, text)| text.ends_with('\n') && text.lines().any(|line| line.starts_with("campaign: ")));
     assert!(blocks.len() >= 5, "only {} campaigns were found", blocks.len());

@@ -8,7 +8,7 @@ mod etcd;
 mod http;
 mod nats;
 mod postgres;
-pub(crate) mod postgres_tables;
+mod postgres_tables;
 mod program;
 mod program_process;
 mod redacted;
@@ -95,7 +95,7 @@ pub(crate) type Clients = Box<dyn Fn() -> Box<dyn Session> + Send + Sync>;
 /// Returns an error if the client does not exist or its password cannot be found.
 pub(crate) fn of(places: &Arc<Places>, endpoints: Endpoints, log: PathBuf) -> Result<Clients, String> {
     let subject = places.subject_of(places.members.initial()[0].0);
-    let endpoints = endpoints.with_tables(postgres_tables::Tables::of(subject).map_err(|error| error.to_string())?);
+    let endpoints = endpoints.with_tables(crate::tables::Tables::of(subject).map_err(|error| error.to_string())?);
     match &subject.client {
         Client::Http(client) => Ok(http::clients(client.clone(), subject.levels.clone(), endpoints)),
         client if !client.exists() => Ok(Box::new(|| Box::new(NoClient))),

@@ -21,10 +21,11 @@ use tokio_postgres::{Client, Config, Error, NoTls, SimpleQueryMessage};
 
 use super::arguments::{Access, POLL_MESSAGES_MAX, Step, positions, steps};
 use super::connections::{Connection, failed, mismatch, no_statement, parse_stored, strings, unknown, unsupported};
-use super::postgres_tables::{self, Prepared, Tables, without_zero_fraction};
+use super::postgres_tables::{self, Prepared, without_zero_fraction};
 use crate::endpoints::Task;
 use crate::replies::{corrupt, malformed};
 use crate::request::Request;
+use crate::tables::Tables;
 use crate::{Answer, Endpoints};
 
 const DEFAULT_PORT: u16 = 5432;

@@ -4,11 +4,8 @@
 //! types of the columns, and returns every result as text.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::path::PathBuf;
 
-use hearsay_plan::Subject;
-use hearsay_plan::subject::{Statements, key_number, with_positional_parameters};
+use hearsay_plan::subject::{key_number, with_positional_parameters};
 use serde_json::Value;
 use tokio_postgres::types::Type;
 use tokio_postgres::{Client, Error};
@@ -16,26 +13,11 @@ use tokio_postgres::{Client, Error};
 use super::arguments::{Access, steps};
 use super::postgres::quote;
 use crate::request::Request;
+use crate::tables::Tables;
 
-/// The maximum size of a schema, in bytes.
-const SCHEMA_BYTES_MAX: u64 = 1 << 20;
 /// Returns whether the server is a standby, and whether it has the schema.
 pub(super) const INSPECT: &str =
     "SELECT pg_is_in_recovery(); SELECT to_regclass('hearsay.schema_is_applied') IS NOT NULL";
-
-/// The schema and the statements of a subject.
-#[derive(Debug)]
-pub(crate) struct Tables {
-    schema: String,
-    statements: Statements,
-}
-
-#[derive(Debug, thiserror::Error)]
-#[error("cannot read the schema {}: {source}\nhelp: restore the file", path.display())]
-pub(crate) struct UnreadableSchema {
-    path: PathBuf,
-    source: io::Error,
-}
 
 /// A statement that a connection has prepared.
 #[derive(Debug)]
@@ -49,21 +31,6 @@ struct Statement {
 pub(super) struct Prepared(BTreeMap<(String, String), Statement>);
 
 impl Tables {
-    /// Returns `None` if the subject has no statements.
-    pub(super) fn of(subject: &Subject) -> Result<Option<Tables>, UnreadableSchema> {
-        if subject.statements.is_empty() {
-            return Ok(None);
-        }
-        let read = |path: &PathBuf| {
-            hearsay_faults::reading::read_text(path, SCHEMA_BYTES_MAX)
-                .map_err(|source| UnreadableSchema { path: path.clone(), source })
-        };
-        let text = subject.schema.as_ref().map(read).transpose()?.unwrap_or_default();
-        // `pg_dump` writes these two commands of `psql`, which protect only that program.
-        let lines = text.lines().filter(|line| !line.starts_with("\\restrict ") && !line.starts_with("\\unrestrict "));
-        Ok(Some(Tables { schema: Vec::from_iter(lines).join("\n"), statements: subject.statements.clone() }))
-    }
-
     /// Applies the schema unless another client has done so. The connection must not be used after an error.
     pub(super) async fn create(&self, client: &Client) -> Result<(), Error> {
         client.batch_execute("SELECT pg_advisory_lock(1)").await?;

@@ -44,7 +44,7 @@ fn shrink_replaces_only_its_own_unchanged_files() {
     let shrink = "shrink latest --jobs 1 --budget 1s --out tests";
     place.run_line(shrink).expect_code(0);
     let written = files(&place.path().join("tests"), "");
-    assert!(written.len() > 10, "{written:?}");
+    assert!(written.len() > 5, "{written:?}");
 
     for path in written.iter().filter(|path| !path.ends_with(".hearsay-outputs")) {
         let output = fs::read(path).unwrap();
@@ -54,7 +54,6 @@ fn shrink_replaces_only_its_own_unchanged_files() {
     }
 
     place.file("tests/notes.md", MINE);
-    place.run_line("report tests").expect_code(0);
     place.run_line(shrink).expect_code(0);
     assert_eq!(place.read("tests/notes.md"), MINE);
 

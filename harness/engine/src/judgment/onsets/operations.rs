@@ -44,19 +44,24 @@ impl Access<'_> {
 /// Returns the operations of each selected key, in the order of the history.
 pub(super) fn accesses<'r>(run: &'r Run<'_>, selects: impl Fn(&str) -> bool) -> BTreeMap<&'r str, Vec<Access<'r>>> {
     let registers = &run.case.history.operations;
-    let recording = if registers.is_empty() { run.case.recording.as_ref() } else { None };
+    // The register form of a collection lacks the elements that its reads returned.
+    let needs_recording = registers.is_empty() || run.case.history.has_collections;
+    let recording = if needs_recording { run.case.recording.as_ref() } else { None };
     let recorded = recording.and_then(|recording| recording.operations().ok()).unwrap_or_default().all;
     let number = |datum: &Datum| u64::try_from(datum.as_int()?).ok();
 
     let mut by_key: BTreeMap<&str, Vec<Access<'_>>> = BTreeMap::new();
     for (position, span) in run.spans().iter().enumerate() {
         let Some(key) = span.key.filter(|key| selects(key)) else { continue };
-        let access = match registers.get(position) {
-            Some(operation) => Access { span, values: Vec::from_iter(operation.value), is_list: false, amount: None },
-            None => {
-                let datum = if span.f == "read" { recorded[position].value() } else { recorded[position].argument() };
+        let access = match recorded.get(position).filter(|operation| operation.index() == span.index) {
+            Some(operation) => {
+                let datum = if span.f == "read" { operation.value() } else { operation.argument() };
                 let values = datum.items().unwrap_or(std::slice::from_ref(datum)).iter().filter_map(number).collect();
                 Access { span, values, is_list: datum.items().is_some(), amount: datum.as_int() }
+            }
+            None => {
+                let values = Vec::from_iter(registers.get(position).and_then(|operation| operation.value));
+                Access { span, values, is_list: false, amount: None }
             }
         };
         by_key.entry(key).or_default().push(access);

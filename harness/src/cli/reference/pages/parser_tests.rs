@@ -33,8 +33,15 @@ const DERIVED: &[(&str, &str)] = &[
 ];
 
 /// The ends of the paths of keys that have only one valid value in any document.
-const SINGLE_VALUED: [&str; 6] =
-    [".zone", ".zones.names", ".zones.nodes", ".zones.replication", ".settings.members", ".when.leader"];
+const SINGLE_VALUED: [&str; 7] = [
+    ".loaded_from",
+    ".zone",
+    ".zones.names",
+    ".zones.nodes",
+    ".zones.replication",
+    ".settings.members",
+    ".when.leader",
+];
 
 const UNKNOWN_KEY: &str = "no_such_key";
 
@@ -302,6 +309,7 @@ fn subject_fields(document: &Value) -> BTreeSet<String> {
     let keys = fields.filter(|field| !field.starts_with(' ') && *field != "name");
     let others = [
         "subject",
+        "extends",
         "sidecars",
         "directory",
         "stop_timeout",
@@ -562,6 +570,8 @@ fn the_subject_table_matches_the_parser() {
     let with_levels =
         changed(&base, json!({"levels": {"read": {"a": {}, "other": {}}, "write": {"a": {}, "other": {}}}}));
 
+    let statements = json!({"register": {"read": "SELECT :key"}});
+
     let documents = [
         with_setup,
         changed(&base, json!({"swarm": {"without": ["crash"]}})),
@@ -580,6 +590,8 @@ fn the_subject_table_matches_the_parser() {
         changed(&base, json!({"roles": {"only": {"nodes": 3, "start": ["server"]}}})),
         with_client(json!({"maelstrom": {}})),
         with_client(json!({"name": "postgres"})),
+        with_client(json!({"http": {"operations": {"register": {"read": {"url": "http://{address}/{key}"}}}}})),
+        changed(&base, json!({"setup": [["apply", "{schema}"]], "schema": "test.env", "statements": statements})),
         with_disk,
         base.clone(),
         with_names,
