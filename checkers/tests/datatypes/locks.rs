@@ -536,3 +536,12 @@ fn a_release_and_a_new_acquire_without_replies_need_no_search() {
     options.budget.steps_max = 0;
     assert_eq!(judge(&case, &["semaphore"], &options).unwrap()[0].judgement, Judgement::Holds);
 }
+
+#[test]
+fn a_number_of_permits_selects_the_semaphore() {
+    let lines = [ok(0, "acquire", "nil", "nil"), ok(1, "acquire", "nil", "nil")];
+    let case = Case { recording: Some(read(&lines.concat())), ..Case::default() };
+    let data = DataOptions { semaphore_permits: Some(2), ..DataOptions::default() };
+    assert_eq!(hearsay_checkers::models_for(&case, &CheckOptions { data, ..CheckOptions::default() }), ["semaphore"]);
+    assert_eq!(hearsay_checkers::models_of(&case), ["mutex"]);
+}

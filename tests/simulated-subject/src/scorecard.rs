@@ -9,12 +9,15 @@ use hearsay_plan::Plan;
 
 use crate::bug::Bug;
 use crate::case::Case;
-use crate::run::RunError;
+use crate::run::{Run, RunError};
 
 /// The highest percentage of `unknown` among the runs of the correct store without stalls.
 const UNKNOWN_PERCENT_MAX: usize = 1;
 /// The number of seeds that one line lists.
 const SEEDS_SHOWN_MAX: usize = 10;
+
+/// The number of suspects among which a fault counts as named.
+const SUSPECTS_MAX: usize = 3;
 
 /// The result of one standard campaign or scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +28,8 @@ pub struct Score {
     pub outcome: Outcome,
     /// Whether the store did something that a correct store never does.
     pub had_effect: bool,
+    /// Whether the report named the fault that triggered the first effect.
+    pub named_fault: bool,
 }
 
 impl Score {
@@ -42,7 +47,12 @@ impl Score {
     /// Returns an error if the run has no report.
     pub fn of_plan(case: Case, plan: &Plan) -> Result<Score, RunError> {
         let run = case.run(plan)?;
-        Ok(Score { case, outcome: run.report.outcome, had_effect: run.effect.is_some() })
+        Ok(Score {
+            case,
+            outcome: run.report.outcome,
+            had_effect: run.effect.is_some(),
+            named_fault: names_trigger(&run),
+        })
     }
 
     /// Returns whether Hearsay blamed the store.
@@ -61,6 +71,21 @@ impl Score {
     fn has_stalls(&self) -> bool {
         self.case.machine.stalls.is_some()
     }
+}
+
+/// Returns whether the earliest onset names a fault that was active at the first effect, or else the last one before it.
+fn names_trigger(run: &Run) -> bool {
+    let Some(time) = run.effect_time.map(|time| time.as_nanos() as u64) else { return false };
+    let begun = || run.report.faults.iter().filter(|fault| fault.from.is_some_and(|from| from <= time));
+    let mut triggers = Vec::from_iter(begun().filter(|fault| fault.to.is_none_or(|to| time <= to)));
+    if triggers.is_empty() {
+        triggers.extend(begun().max_by_key(|fault| fault.to));
+    }
+    let suspects = match run.report.onsets.iter().min_by_key(|onset| onset.to) {
+        Some(onset) => onset.faults.clone(),
+        None => Vec::from_iter(run.report.problems.iter().find_map(|problem| problem.fault.clone())),
+    };
+    suspects.len() <= SUSPECTS_MAX && triggers.iter().any(|fault| suspects.contains(&fault.id))
 }
 
 /// The results of many standard campaigns.
@@ -145,16 +170,23 @@ impl fmt::Display for Scorecard {
         write_table(f, &["correct store", "runs", "false violations", "unknown", "passed"], rows.collect())?;
         let rows = broken.iter().map(|(bug, scores)| {
             let affected = Vec::from_iter(scores.iter().copied().filter(|score| score.had_effect));
-            (bug.to_string(), [&[scores.len(), affected.len()], &results(&affected)[..]].concat())
+            let named = count(&affected, |score| score.is_violation() && score.named_fault);
+            (bug.to_string(), [&[scores.len(), affected.len()], &results(&affected)[..], &[named]].concat())
         });
-        write_table(f, &["bug", "runs", "had an effect", "caught", "unknown", "passed"], rows.collect())?;
+        write_table(
+            f,
+            &["bug", "runs", "had an effect", "caught", "unknown", "passed", "named the fault"],
+            rows.collect(),
+        )?;
 
         let unknown = self.seeds("the correct store was unknown", |it| it.case.bug.is_none() && it.is_unknown());
         let missed = broken.keys().flat_map(|bug| {
             let is_affected = |score: &Score| score.case.bug == Some(*bug) && score.had_effect;
             let unknown = self.seeds(&format!("{bug} was unknown"), |it| is_affected(it) && it.is_unknown());
             let passed = self.seeds(&format!("{bug} had an effect and passed"), |it| is_affected(it) && it.is_pass());
-            unknown.into_iter().chain(passed)
+            let is_unnamed = |it: &Score| is_affected(it) && it.is_violation() && !it.named_fault;
+            let unnamed = self.seeds(&format!("{bug} was caught without its fault"), is_unnamed);
+            unknown.into_iter().chain(passed).chain(unnamed)
         });
         unknown.into_iter().chain(missed).try_for_each(|line| writeln!(f, "{line}"))
     }

@@ -11,7 +11,7 @@ fn brief(design: Design) -> Case {
 }
 
 fn is_violation(run: &Run) -> bool {
-    Score { case: Case::default(), outcome: run.report.outcome, had_effect: true }.is_violation()
+    Score { case: Case::default(), outcome: run.report.outcome, had_effect: true, named_fault: false }.is_violation()
 }
 
 #[test]

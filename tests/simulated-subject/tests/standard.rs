@@ -90,8 +90,12 @@ fn the_seeds_cover_every_design_and_wide_ranges_of_timings() {
 
 #[test]
 fn the_scorecard_fails_on_a_false_violation_and_on_frequent_unknowns() {
-    let score =
-        |seed, bug, outcome, had_effect| Score { case: Case { seed, bug, ..Case::default() }, outcome, had_effect };
+    let score = |seed, bug, outcome, had_effect| Score {
+        case: Case { seed, bug, ..Case::default() },
+        outcome,
+        had_effect,
+        named_fault: had_effect,
+    };
     let with = |extra: &[Score]| {
         let passes = (100..199).map(|seed| score(seed, None, Outcome::AsExpected, false));
         Scorecard { scores: passes.chain(extra.iter().copied()).collect() }
@@ -103,7 +107,7 @@ fn the_scorecard_fails_on_a_false_violation_and_on_frequent_unknowns() {
     let good = with(&[unknown, caught, missed]);
     assert_eq!(good.failures(), [""; 0]);
     let text = Vec::from_iter(good.to_string().split_whitespace()).join(" ");
-    for part in ["without stalls 100 0 1 99", "no-fsync 2 2 1 0 1", "no-fsync had an effect and passed: seed 3"] {
+    for part in ["without stalls 100 0 1 99", "no-fsync 2 2 1 0 1 1", "no-fsync had an effect and passed: seed 3"] {
         assert!(text.contains(part), "{text}");
     }
 

@@ -42,7 +42,10 @@ impl PreparedCase<'_> {
         if !log.operations.is_empty() || (recording.is_none() && streamed.is_none() && transactions.is_none()) {
             return names_in(|domain| matches!(domain, Domain::Run | Domain::Registers(_)));
         }
-        select(self.history(), &options.ignored_functions)
+        let models = select(self.history(), &options.ignored_functions);
+        // The operations of a semaphore can look like those of a mutex.
+        let is_semaphore = options.data.semaphore_permits.is_some() && models.contains(&"mutex");
+        if is_semaphore { vec!["semaphore"] } else { models }
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use hearsay_checkers::gossip::CONVERGENCE;
+use hearsay_checkers::gossip::{ACKNOWLEDGED_WRITES, CONVERGENCE};
 use hearsay_checkers::{Case, Judgement, Operation, Outcome, Semantics, Verdict, depends_on_sessions, export};
 use hearsay_plan::steps::STEPS;
 use hearsay_plan::subject::WriteOrder;
@@ -44,6 +44,13 @@ pub(crate) fn explain(run: &Run<'_>, findings: &mut Findings) {
             explain_clients(run, plan, subject, verdict);
         }
         name_serving_nodes(run.case, run.spans(), verdict);
+    }
+
+    for model in findings.rules.iter().filter(|it| it.rule == "uncovered-step").filter_map(|it| it.model.as_ref()) {
+        findings.notes.push(format!(
+            "{model} was violated by steps that the subject's promise does not cover, and was checked without them; to \
+             include them, name it under `expect`"
+        ));
     }
 
     let checks_no_model = plan.expect.keys().all(|name| [RECOVERY, RESTARTS, STEPS].contains(&name.as_str()));
@@ -117,6 +124,11 @@ fn advise_on_semantics(run: &Run<'_>, plan: &Plan, subject: &Subject, verdict: &
 
 /// Notes the limits of a subject's clients.
 fn explain_clients(run: &Run<'_>, plan: &Plan, subject: &Subject, verdict: &mut Verdict) {
+    if verdict.checker == ACKNOWLEDGED_WRITES && verdict.judgement == Judgement::Violated {
+        let note =
+            "The final reads were repeated until `converge_within` had passed. If reads may lag for longer, raise it.";
+        add_note(verdict, note);
+    }
     let is_counted = verdict.evidence.keys().any(|name| name.starts_with(OPPORTUNITIES_PREFIX));
     if verdict.judgement == Judgement::Unknown && !is_counted && lacks_writes(plan, is_vacuous(verdict)) {
         add_note(verdict, "In the workload, raise `rate`, lower `keys`, or put both reads and writes in `mix`.");

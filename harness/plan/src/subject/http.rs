@@ -198,7 +198,7 @@ impl HttpOperation {
         let texts = Vec::from_iter(copy.texts().into_iter().map(|text| &*text).chain(headers.values()));
         let uses = |name: &str| texts.iter().any(|text| text.contains(&format!("{{{name}}}")));
         if matches!(op, "write" | "cas" | "enqueue" | "publish") && !uses("value") {
-            add("does not send the value", "write `{value}` in `body` or `url`");
+            add("does not send the value", "write \"{value}\", with the quotes, in `body` or `url`");
         }
         if uses("expected") != (op == "cas") {
             add("uses `{expected}` wrongly", "use it in the request of `cas`, and in no other");

@@ -117,7 +117,7 @@ impl Connection for Postgres {
             Some(tables) if let Some(count) = tables.count(request) => vec![String::new(); count],
             Some(_) => return Ok(no_statement(request)),
         };
-        let role = self.set_up().await.map_err(|error| failed(format!("could not set up: {}", describe(&error))))?;
+        let role = self.set_up().await?;
         if let Some(commands) = self.prepared.as_ref().and_then(|prepared| prepared.commands(request)) {
             statements = commands;
         }
@@ -176,13 +176,15 @@ impl Postgres {
     }
 
     /// Returns the server's role, and prepares the user's statements as soon as their tables exist.
-    async fn set_up(&mut self) -> Result<Role, Error> {
-        let role = self.role().await?;
+    async fn set_up(&mut self) -> Result<Role, Answer> {
+        let schema = self.tables.is_some().then_some("the schema");
+        let role = self.role().await.map_err(|error| not_set_up(schema, &error))?;
         if let Some(tables) = &self.tables
             && self.prepared.is_none()
             && role != (Role::Standby { has_tables: false })
         {
-            self.prepared = Some(tables.prepare(&self.client).await?);
+            self.prepared =
+                Some(tables.prepare(&self.client).await.map_err(|(part, error)| not_set_up(Some(&part), &error))?);
         }
         Ok(role)
     }
@@ -460,6 +462,19 @@ fn describe(error: &Error) -> String {
         (Some(error), _) => format!("{} {}: {}", error.severity(), error.code().code(), error.message()),
         (None, Some(cause)) => format!("{error}: {cause}"),
         (None, None) => error.to_string(),
+    }
+}
+
+/// Returns the failure of a setup. A mistake in a `part` of the user's subject is final, so it must not be retried.
+fn not_set_up(part: Option<&str>, error: &Error) -> Answer {
+    let mistake =
+        error.as_db_error().filter(|error| matches!(error.code().code().get(..2), Some("0A" | "22" | "3F" | "42")));
+    match part.zip(mistake) {
+        Some((part, mistake)) => {
+            let hint = mistake.hint().map(|hint| format!(" ({hint})")).unwrap_or_default();
+            failed(format!("unsupported: PostgreSQL rejected {part}: {}{hint}", mistake.message()))
+        }
+        None => failed(format!("could not set up: {}", describe(error))),
     }
 }
 

@@ -43,14 +43,15 @@ impl Tables {
         client.batch_execute("SELECT pg_advisory_unlock(1)").await
     }
 
-    /// Prepares all statements on a connection.
-    pub(super) async fn prepare(&self, client: &Client) -> Result<Prepared, Error> {
+    /// Prepares all statements on a connection. An error comes with a description of its statement.
+    pub(super) async fn prepare(&self, client: &Client) -> Result<Prepared, (String, Error)> {
         let mut prepared = Prepared::default();
         for (data, op, text) in self.statements.iter() {
             let (text, names) = with_positional_parameters(text);
-            let types = client.prepare(&text).await?.params().to_vec();
+            let described = |error| (format!("the statement `{data}.{op}`"), error);
+            let types = client.prepare(&text).await.map_err(described)?.params().to_vec();
             let name = format!("hearsay_{data}_{op}");
-            client.batch_execute(&format!("PREPARE {name} AS {text}")).await?;
+            client.batch_execute(&format!("PREPARE {name} AS {text}")).await.map_err(described)?;
             let parameters = names.into_iter().map(str::to_owned).zip(types).collect();
             prepared.0.insert((data.to_owned(), op.to_owned()), Statement { name, parameters });
         }

@@ -270,6 +270,11 @@ impl Store {
         })
     }
 
+    /// Returns the time of the first effect, counted from `load_began`.
+    pub(crate) fn effect_time(&self, load_began: Option<Instant>) -> Option<Duration> {
+        self.effect.as_ref()?.0.checked_duration_since(load_began?)
+    }
+
     pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         (1..=self.case.design.nodes).map(NodeId)
     }

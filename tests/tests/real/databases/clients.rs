@@ -477,5 +477,9 @@ fn postgres_runs_the_statements_of_the_user() {
     };
     let keys = "workload: {register: {keys: 3, mix: {read: 1, write: 1}}}\nphases: {warmup: 2s}\nexpect: {linearizable: holds}";
     run(&place, &subject("UPDATE SET total = :value"), keys).expect_code(0);
-    run(&place, &subject("NOTHING"), keys).expect_code(1).expect_output("linearizable: violated");
+    run(&place, &subject("NOTHING"), keys).expect_code(2).expect_output("the statement changed no row");
+    run(&place, &subject("UPDATE SET total = carts.total"), keys)
+        .expect_code(1)
+        .expect_output("linearizable: violated");
+    run(&place, &subject("UPDATE SET totl = :value"), keys).expect_output("rejected the statement `register.write`");
 }

@@ -1,6 +1,6 @@
 """An HTTP store of registers, sets and counters on one node: http_store.py ADDRESS DATA BUG.
 
-With the bug `forgets`, a start discards the last change.
+With the bug `forgets`, a start discards the last change. With `volatile`, it discards all changes.
 """
 
 import json
@@ -47,7 +47,7 @@ class Handler(BaseHTTPRequestHandler):
 
 LOG.touch()
 lines = LOG.read_text().splitlines(keepends=True)
-lines = lines[:-1] if BUG == "forgets" else lines
+lines = {"forgets": lines[:-1], "volatile": []}.get(BUG, lines)
 os.truncate(LOG, len("".join(lines)))
 for line in lines:
     apply(*json.loads(line))

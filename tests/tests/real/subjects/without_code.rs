@@ -52,7 +52,7 @@ fn each_model_blames_the_fault_that_lost_a_change() {
         let report = run(&place, "broken.yaml", workload).expect_code(1).json();
         let faults = Vec::from_iter(report["onsets"].as_array().unwrap().iter().map(|onset| onset["faults"].clone()));
         assert_eq!(faults, vec![json!(["f1"]); models], "{report}");
-        assert_eq!(report.to_string().contains("The write of 2 was lost"), workload == "register", "{report}");
+        assert_eq!(report.to_string().contains("The write of 2 stayed lost"), workload == "register", "{report}");
         assert!(!report["about"].to_string().contains("level"), "{report}");
     }
 }
@@ -79,4 +79,14 @@ fn a_client_that_keeps_exiting_gets_a_note() {
     place.file("campaign.yaml", &format!("campaign: dying\nsubject: dying.yaml\n{keys}\n"));
     let output = place.run(&["run", "campaign.yaml"]);
     assert!(unwrapped(&output.stdout).contains("indeterminate because of the client program"), "{output:?}");
+}
+
+#[test]
+fn later_writes_hide_no_loss_from_acknowledged_writes() {
+    let place = project();
+    place.file("volatile.yaml", &BROKEN.replace("forgets", "volatile"));
+    let keys = "workload: {register: {keys: 2, rate: 50}}\nphases: {warmup: 2s, faults: 1s, healed: 3s, converge_within: 2s}\n\
+                faults: {between: 500ms, kinds: [crash: {nodes: one, for: 200ms, weight: 0}]}\nexpect: {linearizable: any}";
+    place.file("campaign.yaml", &format!("campaign: hidden\nsubject: volatile.yaml\n{keys}\n"));
+    place.run(&["run", "campaign.yaml"]).expect_code(1).expect_output("acknowledged-writes: violated");
 }

@@ -97,7 +97,8 @@ pub(super) fn of_counterexample(run: &Run<'_>, verdict: &Verdict) -> Option<Loca
 /// may have had that result or a newer one later, or may have missed it sooner.
 fn of_wrong_read(run: &Run<'_>, key: &str, all: &[Access<'_>], involved: &[&Span<'_>]) -> Option<Located> {
     let find = |span: &Span<'_>| all.iter().find(|access| access.span.index == span.index);
-    let last = find(involved.last()?)?;
+    let cited = Vec::from_iter(involved.iter().filter_map(|span| find(span)));
+    let last = first_older_read(all, &cited).or(cited.last().copied())?;
     // The counterexample of a lost element may consist of its add alone.
     let wrong = if last.span.f == "add" { all.iter().rfind(|read| read.is_result())? } else { last };
     if !wrong.is_result() {
@@ -129,6 +130,23 @@ fn of_wrong_read(run: &Run<'_>, key: &str, all: &[Access<'_>], involved: &[&Span
     Some(Located { fate, ..between(key, right, first) })
 }
 
+/// Returns the first cited read of a register that is certainly older than an earlier result. A cycle of versions also
+/// cites a later read, which is right.
+fn first_older_read<'a>(all: &[Access<'_>], cited: &[&'a Access<'a>]) -> Option<&'a Access<'a>> {
+    let source = |of: &Access<'_>| {
+        let is_source = |it: &&Access<'_>| it.is_change() && it.values == of.values;
+        all.iter()
+            .find(is_source)
+            .filter(|write| write.span.f == "write" && write.span.is_ok())
+            .map(|write| &write.span.time)
+    };
+    let replaces = |known: &Access<'_>, read: &Access<'_>| {
+        let is_newer = source(read).zip(source(known)).is_some_and(|(old, new)| old.end < new.start);
+        known.span.is_ok() && known.span.time.end <= read.span.time.start && is_newer
+    };
+    cited.iter().copied().find(|read| read.is_result() && cited.iter().any(|known| replaces(known, read)))
+}
+
 /// Tells whether the result of `known`, which the read `wrong` missed, was late or lost. A later write can hide that.
 fn describe_fate(run: &Run<'_>, all: &[Access<'_>], known: &Access<'_>, wrong: &Access<'_>) -> Option<String> {
     let value = known.values.first()?;
@@ -156,7 +174,7 @@ fn describe_fate(run: &Run<'_>, all: &[Access<'_>], known: &Access<'_>, wrong: &
     let is_gone = |read: &Access<'_>| !read.shows(known) && !is_explained(read);
     (is_complete && finals().filter(|read| read.is_result()).all(is_gone)).then(|| {
         format!(
-            "The write of {value} was lost: no later read returned it, not even the final reads through every node."
+            "The write of {value} stayed lost: no later read returned it, not even the final reads through every node."
         )
     })
 }

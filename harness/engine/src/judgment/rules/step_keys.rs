@@ -16,7 +16,8 @@ use crate::record::{Observation, RunRecord, StepStatus, is_write};
 pub(super) fn uncovered_steps(run: &Run<'_>, verdict: &Verdict) -> Option<Verdict> {
     let model = verdict.checker.as_str();
     let plan = run.plan?;
-    if verdict.judgement != Judgement::Violated {
+    // A model that a check of a stored run names is a question about the entire history, and not a promise.
+    if verdict.judgement != Judgement::Violated || !run.is_entire {
         return None;
     }
     let exemption = plan.exemptions.get(model)?;

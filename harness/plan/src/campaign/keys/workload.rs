@@ -102,8 +102,8 @@ const SESSIONS: KeySpec = key!("sessions", Shape::Integer(1, 64),
      the client continues in another session.");
 
 const COLD_KEYS: KeySpec = key!("cold_keys", Shape::Integer(0, crate::bounds::COLD_KEYS_MAX),
-    unset "0, unless the campaign has faults and no `key_life`, and `convergence` or `eventual` must hold; then 50 \
-     registers, or 4 sets or counters per second, from 50 to 400",
+    unset "0, unless the campaign has faults and no `key_life`, and checks `convergence`, `eventual` or a subject's \
+     `acknowledged-writes`; then 4 per second, from 50 to 400, or 50 if only `convergence` needs them",
     "Additional keys that clients change up to three times and do not read afterward, so that only anti-entropy can \
      repair them. If `mix` has deletes, half of them end with a delete. With a subject's siblings, a read precedes the last change.");
 

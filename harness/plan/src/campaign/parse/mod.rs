@@ -207,7 +207,12 @@ fn read_campaign(root: &Node, text: &str, directory: &Path, reader: &mut Reader)
     };
     let expect = expect?;
     if fields.get("faults").is_some() {
-        workload_settings::default_cold_keys(&mut workload, &expect.all, &phases.as_ref()?.0);
+        workload_settings::default_cold_keys(
+            &mut workload,
+            &expect.all,
+            &phases.as_ref()?.0,
+            fields.get("subject").is_some(),
+        );
     }
 
     let mut campaign = Campaign {

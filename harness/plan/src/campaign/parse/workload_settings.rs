@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use hearsay_checkers::gossip::ACKNOWLEDGED_WRITES;
 use hearsay_faults::reading::{Fields, KeySpec, Reader, Shape};
 use hearsay_workloads::{Expectation, Setting, Settings, WorkloadSpec};
 
@@ -13,9 +14,10 @@ use crate::campaign::types::expects_convergence;
 const SUBJECT_BURSTS_PERCENT: u64 = 50;
 /// The default of `cold_keys` if a check of convergence needs them.
 const COLD_KEYS: u64 = 50;
-/// No run polls sets and counters, so only the keys that change during its last partition show a repair.
-const COLD_COLLECTIONS_PER_S: u64 = 4;
-const COLD_COLLECTIONS_MAX: u64 = 400;
+/// No run polls sets and counters, so only the keys that change during its last partition show a repair. Likewise, only
+/// the registers whose last write is close to a fault show a loss in the final reads.
+const UNPOLLED_KEYS_PER_S: u64 = 4;
+const UNPOLLED_KEYS_MAX: u64 = 400;
 
 pub(super) fn read_settings(
     table: &[KeySpec],
@@ -65,18 +67,25 @@ fn read_pattern(key: &KeySpec, fields: &Fields<'_>, reader: &mut Reader) -> Opti
     })
 }
 
-/// Adds cold keys to a workload whose own keys stay in use, if its replicas are expected to converge.
-pub(super) fn default_cold_keys(workload: &mut WorkloadSpec, expect: &BTreeMap<String, Expectation>, phases: &Phases) {
+/// Adds cold keys to a workload whose own keys stay in use, if its replicas are expected to converge, or if only the final
+/// reads of a subject can show a lost write.
+pub(super) fn default_cold_keys(
+    workload: &mut WorkloadSpec,
+    expect: &BTreeMap<String, Expectation>,
+    phases: &Phases,
+    has_subject: bool,
+) {
+    let looks_for_losses = has_subject && expect.get(ACKNOWLEDGED_WRITES).is_some_and(|it| *it != Expectation::Any);
     let count = match workload {
-        WorkloadSpec::Register(_) => COLD_KEYS,
-        WorkloadSpec::Set(_) | WorkloadSpec::Counter(_) => {
-            (phases.load_ms() * COLD_COLLECTIONS_PER_S / 1_000).clamp(COLD_KEYS, COLD_COLLECTIONS_MAX)
+        WorkloadSpec::Register(_) if !looks_for_losses => COLD_KEYS,
+        WorkloadSpec::Register(_) | WorkloadSpec::Set(_) | WorkloadSpec::Counter(_) => {
+            (phases.load_ms() * UNPOLLED_KEYS_PER_S / 1_000).clamp(COLD_KEYS, UNPOLLED_KEYS_MAX)
         }
         _ => return,
     };
     let load = workload.load_mut();
     let is_unset = load.key_life_ms == 0 && load.settings.get(Setting::ColdKeys).is_none();
-    if is_unset && load.mix.write > 0 && expects_convergence(expect) {
+    if is_unset && load.mix.write > 0 && (looks_for_losses || expects_convergence(expect)) {
         load.settings.set(Setting::ColdKeys, count);
     }
 }

@@ -85,8 +85,9 @@ pub(super) fn settings(subject: &Subject, workload: &str, needs: Needs, shape: &
     if shape.value_bytes > 0 {
         settings.push(format!("value_bytes: {}", shape.value_bytes));
     }
-    // An overwrite hides the loss of a write.
-    if shape.has_cold_keys && workload == "register" {
+    // An overwrite hides the loss of a write. With `acknowledged-writes`, the default has more such keys.
+    let has_cold_keys = subject.promised_checkers(workload).contains_key("acknowledged-writes");
+    if shape.has_cold_keys && workload == "register" && !has_cold_keys {
         settings.push("cold_keys: 50".to_owned());
     }
     if shape.has_revisits && matches!(workload, "register" | "set" | "counter") {

@@ -31,7 +31,8 @@ With Hearsay's own node, the models in the second column are always checked, and
         "With Hearsay's own node, every campaign may also expect {}.
 
 Those models are not available for a subject. Its `acknowledged-writes` is decided by the final reads through every
-node. `convergence` is available
+node, which are repeated for up to `converge_within`. It cannot find a lost write that a later write has replaced, so it adds
+`cold_keys`. `convergence` is available
 if the subject has a client program and runs the `register` or `broadcast` workload. `hints-drained` is available with `pending_work`.
 [Gossip models](gossip-models.md) defines `membership`, and the meaning of
 `broadcast` and `convergence` for a subject. [Write your own model](../guides/write-a-model.md)
