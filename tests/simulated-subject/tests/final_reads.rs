@@ -1,9 +1,9 @@
 //! Verdicts on a subject are neither early nor empty.
 
 use hearsay_engine::exit::Outcome;
-use hearsay_simulated_subject::{Bug, Case, DataType, Stalls, Timing};
+use hearsay_simulated_subject::{Bug, BugChoice, Case, Coordination, DataType, Stalls, Timing};
 
-use crate::cases::{Expect, run, seconds, storing, with_bug, with_timing};
+use crate::cases::{Expect, run, run_standard, seconds, storing, with_bug, with_timing};
 
 /// Returns a campaign that ends right after a partition, so that only anti-entropy can complete the sets.
 fn sets(converge_within: &str) -> String {
@@ -42,4 +42,28 @@ fn an_operation_that_never_succeeds_is_reported() {
         .expect(Outcome::Unknown)
         .expect_text("no `add` operation succeeded")
         .expect_text("read-only");
+}
+
+#[test]
+fn a_late_write_is_not_lost_but_one_that_no_node_returns_is() {
+    let campaign = |fault: &str| {
+        format!(
+            "steps: [write: x, wait: 6s, partition: n3, write: {{key: x, via: n1}}, {fault}]\n\
+             phases: {{converge_within: 3s}}\nexpect: {{acknowledged-writes: holds, monotonic-reads: any, \
+             read-your-writes: any, convergence: any}}"
+        )
+    };
+    run(&with_bug(Bug::NoAntiEntropy, Case::default()), &campaign("heal")).expect(Outcome::AsExpected);
+    let cut = campaign("heal, power-cut: {target: [n1, n2, n3], for: 500ms}");
+    run(&Case::default(), &cut).expect(Outcome::AsExpected);
+    run(&with_bug(Bug::NoFsync, Case::default()), &cut).expect(Outcome::Violation).expect_text("the write was lost");
+}
+
+#[test]
+fn generated_stores_with_a_leader_lose_no_acknowledged_write() {
+    let has_leader =
+        |case: &Case| (case.design.data_type, case.design.coordination) == (DataType::Register, Coordination::Leader);
+    for case in (1..200).map(|seed| Case::generate(seed, BugChoice::None)).filter(has_leader).take(3) {
+        run_standard(&case, &["expect.acknowledged-writes=holds"]).expect(Outcome::AsExpected);
+    }
 }

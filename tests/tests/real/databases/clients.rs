@@ -312,8 +312,8 @@ fn nats_authenticates_on_another_port_and_finds_the_stream_leader() {
         "nats-cluster",
         &[
             ("  - --jetstream", "  - --jetstream\n  - -D\n  - --port=7004\n  - --user=tester\n  - --pass={password}"),
-            (":4222", ":7004"),
-            ("client: nats", "client: {name: nats, port: 7004, user: tester, password: s3cret-Xy7}"),
+            ("nodes: 3", "nodes: 3\nready: {tcp: '{address}:7004'}"),
+            ("promises:", "client: {name: nats, port: 7004, user: tester, password: s3cret-Xy7}\npromises:"),
         ],
     );
     let place = TestDirectory::new();

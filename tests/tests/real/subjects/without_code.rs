@@ -1,6 +1,6 @@
 //! Tests a service through `client.http`, and checks what the reports say about its losses.
 
-use hearsay_tests::{ProcessOutput, TestDirectory, unwrapped};
+use hearsay_tests::{ProcessOutput, TestDirectory};
 use serde_json::json;
 
 const SUBJECT: &str = r#"subject: store
@@ -77,15 +77,15 @@ fn a_client_that_keeps_exiting_gets_a_note() {
     place.file("dying.yaml", &format!("subject: dying\nextends: subject.yaml\nclient: {{program: {client}}}\n"));
     let keys = "workload: {register: {clients: 1, rate: 50}}\nphases: {warmup: 3s, converge_within: 1s}";
     place.file("campaign.yaml", &format!("campaign: dying\nsubject: dying.yaml\n{keys}\n"));
-    let output = place.run(&["run", "campaign.yaml"]);
-    assert!(unwrapped(&output.stdout).contains("indeterminate because of the client program"), "{output:?}");
+    let report = place.run(&["run", "campaign.yaml", "--json"]).json();
+    assert!(report["notes"].to_string().contains("indeterminate because of the client program"), "{report}");
 }
 
 #[test]
 fn later_writes_hide_no_loss_from_acknowledged_writes() {
     let place = project();
     place.file("volatile.yaml", &BROKEN.replace("forgets", "volatile"));
-    let keys = "workload: {register: {keys: 2, rate: 50}}\nphases: {warmup: 2s, faults: 1s, healed: 3s, converge_within: 2s}\n\
+    let keys = "workload: {register: {keys: 2, rate: 50}}\nphases: {warmup: 2s, faults: 2s, healed: 3s, converge_within: 2s}\n\
                 faults: {between: 500ms, kinds: [crash: {nodes: one, for: 200ms, weight: 0}]}\nexpect: {linearizable: any}";
     place.file("campaign.yaml", &format!("campaign: hidden\nsubject: volatile.yaml\n{keys}\n"));
     place.run(&["run", "campaign.yaml"]).expect_code(1).expect_output("acknowledged-writes: violated");
