@@ -124,3 +124,12 @@ fn a_known_kind_after_a_new_kind_of_fault_is_new_once() {
     assert!(!is_known && notes.contains("after `partition`. With seed 1 it followed `crash`"), "{notes}");
     assert!(night(&after_crash).0);
 }
+
+#[test]
+fn an_outage_that_later_faults_interrupt_names_its_first_fault() {
+    let campaign = "workload: {register: {keys: 12}}\nphases: {warmup: 2s, faults: 6s, healed: 12s, converge_within: 5s}\n\
+        faults: {between: 500ms, kinds: [partition: {shapes: isolate-one, for: 1s, at_least: 3}]}";
+    let run = run(&with_bug(Bug::ShardStaysUnreadable, Case::default()), campaign);
+    run.expect_text("The failures are older than f");
+    assert_eq!(run.report.onset_of("recovery").unwrap().faults, ["f1"], "{}", run.text());
+}

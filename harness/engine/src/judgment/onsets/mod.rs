@@ -5,10 +5,12 @@
 //! views.rs       from the polls of the nodes' views
 //! operations.rs  from the operations of a counterexample
 //! counters.rs    from the reads of a counter
+//! outages.rs     from the operations that kept failing
 //! ```
 
 mod counters;
 mod operations;
+mod outages;
 mod replicas;
 mod views;
 
@@ -80,7 +82,7 @@ pub(super) fn locate(run: &Run<'_>, findings: &mut Findings) -> Vec<Onset> {
             // Without a fault, the counterexample has all there is to say. A failed recovery names its own fault.
             if position == 0
                 && !faults.is_empty()
-                && (damaged_at(verdict).is_none() || older_difference(verdict).is_some())
+                && (damaged_at(verdict).is_none() || older_difference(verdict).is_some() || sentence.is_some())
             {
                 let end = if explains_each_kind(verdict) { verdict.kinds.len() } else { usize::MAX };
                 let end = end.min(verdict.explanation.len());
@@ -112,6 +114,9 @@ fn of_verdict(run: &Run<'_>, plan: &Plan, verdict: &mut Verdict, has_rule: bool)
         MEMBERSHIP => views::locate(run, plan, verdict),
         PRELOAD => of_preloaded_keys(run, plan, verdict),
         RESTARTS => Some(at_end(run)),
+        _ if let Some(outage) = damaged_at(verdict).and_then(|time| outages::locate(run, verdict, time)) => {
+            Some(outage)
+        }
         _ if let Some(time) = first_match_time(verdict).or(older_difference(verdict)).or(damaged_at(verdict)) => {
             Some(Located::at(time))
         }
