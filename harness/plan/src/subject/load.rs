@@ -18,14 +18,14 @@ pub(super) const FILE_SIZE_MAX: u64 = 1 << 20;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubjectError {
     /// The argument is neither the name of a shipped subject nor a file.
-    #[error("unknown subject `{name}`\nallowed: {known}, or the path of a file\nhelp: {mend}")]
+    #[error("unknown subject `{name}`\nallowed: {known}, or the path of a file\nhelp: {help}")]
     Unknown {
         /// The requested name.
         name: String,
         /// The names of the shipped subjects.
         known: String,
         /// The suggested fix.
-        mend: String,
+        help: String,
     },
     /// The file cannot be read.
     #[error("cannot read the subject file {}: {reason}\nhelp: check the path and its permissions", path.display())]
@@ -84,11 +84,11 @@ pub(super) fn read_file(name_or_path: &str, from: &Path) -> Result<(String, Path
     let path = from.join(name_or_path);
     if !name_or_path.contains('/') && path.extension().is_none() && !inputs::exists(&path) {
         let names = || hearsay_workloads::subjects().iter().map(|(name, _)| *name);
-        let mend = match hearsay_checkers::nearest(name_or_path, names()) {
+        let help = match hearsay_checkers::nearest(name_or_path, names()) {
             Some(suggestion) => format!("did you mean `{suggestion}`?"),
             None => "run `hearsay list` for the shipped subjects, or check the path".to_owned(),
         };
-        return Err(SubjectError::Unknown { name: name_or_path.to_owned(), known: join(names()), mend });
+        return Err(SubjectError::Unknown { name: name_or_path.to_owned(), known: join(names()), help });
     }
     let text = inputs::read(&path, FILE_SIZE_MAX).map_err(|error| unreadable(&path, &error))?;
     Ok((text, path))
