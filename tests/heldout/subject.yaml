@@ -77,7 +77,7 @@ session: client
 write_order: real-time
 deletes: permanent
 pending_work: true
-survives: [wipe, join]
+survives: [wipe-before-repair, join]
 repair_interval: 10s
 forbidden_logs: ["^panic: ", "^fatal error: "]
 

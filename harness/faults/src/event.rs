@@ -7,7 +7,7 @@ use regex::Regex;
 use serde::{Deserialize, Serialize};
 
 /// The path pattern that matches every file and directory.
-pub(crate) const ANY_PATH: &str = "**";
+pub const ANY_PATH: &str = "**";
 
 /// An event on a node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -43,7 +43,7 @@ pub use backups::Backups;
 pub use clock_readings::{Reading, Readings, still_off};
 pub use clock_skew::{CLOCK_DRIFT_MAX_PPB, CLOCK_OFFSET_MAX_NS, CLOCK_SKEW_MIN_NS, ClockSkew};
 pub use connections::Disruption;
-pub use event::{Event, EventMatcher, FileOperation, InvalidEventPattern, Operation};
+pub use event::{ANY_PATH, Event, EventMatcher, FileOperation, InvalidEventPattern, Operation};
 pub use evidence::{Evidence, Step, micros};
 pub use fault_name::{FaultName, InvalidFaultName};
 pub use fault_target::Target;

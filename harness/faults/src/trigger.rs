@@ -30,6 +30,8 @@ pub const TRIGGER_KEYS: &[KeySpec] = &[
         "Fires at this matching event. The count starts when the fault is due. Each node counts its own disk \
          operations and log lines."),
     key!("within", Shape::duration_from(1), default "10s", "The maximum wait for the event."),
+    key!("optional", Shape::Boolean, default "false",
+        "Whether the fault happens even without its event, at the end of `within`. Otherwise it is then skipped."),
     key!("provoke", Shape::Word(&["none", "restart", "restart-all", "failover"]),
         unset "`failover` for a change of leader, otherwise `none`",
         "A crash that causes the event. `restart` restarts the fault's own nodes, and `restart-all` restarts all \
@@ -53,6 +55,9 @@ pub struct Trigger {
     pub occurrence: u32,
     /// The maximum wait, in milliseconds.
     pub within_ms: u64,
+    /// Whether the fault is injected at the end of the wait, even if the trigger has not fired.
+    #[serde(default, rename = "optional", skip_serializing_if = "std::ops::Not::not")]
+    pub is_optional: bool,
     /// The number of the campaign's entry. A run has tested an entry if any of its triggers fired.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entry: Option<usize>,
@@ -61,7 +66,7 @@ pub struct Trigger {
 impl Trigger {
     /// Creates a trigger that belongs to no entry of a campaign.
     pub fn new(event: Event, nodes: Vec<NodeId>, occurrence: u32, within_ms: u64) -> Trigger {
-        Trigger { event, nodes, occurrence, within_ms, entry: None }
+        Trigger { event, nodes, occurrence, within_ms, is_optional: false, entry: None }
     }
 }
 
@@ -88,6 +93,8 @@ pub struct When {
     pub occurrence: (u32, u32),
     /// The maximum wait, in milliseconds.
     pub within_ms: u64,
+    /// Whether the fault is injected even if the event does not happen.
+    pub is_optional: bool,
     /// The crash that causes the event.
     pub provoke: Provocation,
 }
@@ -99,10 +106,16 @@ impl When {
         let event = read_event(&fields, reader);
         let occurrence = fields.range("occurrence", reader);
         let within_ms = fields.number("within", reader);
+        let is_optional = fields.flag("optional", reader);
 
         let default = if event == Some(Event::LeaderChange) { Provocation::Failover } else { Provocation::None };
         let provoke = fields.word("provoke", reader).unwrap_or(default);
-        Some(When { event: event?, occurrence: occurrence?, within_ms: within_ms?, provoke })
+        Some(When { event: event?, occurrence: occurrence?, within_ms: within_ms?, is_optional: is_optional?, provoke })
+    }
+
+    /// Returns the trigger that fires at one `occurrence` of the event on some nodes.
+    pub fn trigger(&self, nodes: Vec<NodeId>, occurrence: u32) -> Trigger {
+        Trigger { is_optional: self.is_optional, ..Trigger::new(self.event.clone(), nodes, occurrence, self.within_ms) }
     }
 }
 

@@ -40,5 +40,13 @@ const _: () = assert!(BROADCASTS_MAX + 2_000 < hearsay_core::dissemination::INBO
 
 /// The maximum of `cold_keys`.
 pub(crate) const COLD_KEYS_MAX: u64 = 10_000;
-/// The quiet time that a restart needs to get a bare quorum.
-pub(crate) const BARE_QUORUM_QUIET_MS: u64 = 7_000;
+/// The length of one round of bare quorums.
+pub(crate) const BARE_QUORUM_ROUND_MS: u64 = 2_200;
+/// The shortest time for which such a round only serves the clients.
+pub const BARE_QUORUM_SERVICE_MS: u64 = 1_300;
+pub(crate) const BARE_QUORUM_ROUNDS_MAX: u64 = 200;
+
+/// Returns the time that some rounds of bare quorums take. The reads after the last round need as long as a round.
+pub(crate) fn bare_quorums_ms(rounds: u16) -> u64 {
+    if rounds == 0 { 0 } else { (u64::from(rounds) + 1) * BARE_QUORUM_ROUND_MS }
+}

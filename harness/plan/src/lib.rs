@@ -58,6 +58,7 @@ pub use crate::campaign::{FAULTS_MAX, Phases};
 pub use bounds::SMALL_CLUSTER_MAX;
 pub use file::{FORMAT, PlanError};
 // The fault types are re-exported because they are part of a plan.
+pub use bounds::BARE_QUORUM_SERVICE_MS;
 pub use continuation::Continuation;
 pub use criteria::{Abilities, PassCriteria};
 pub use hearsay_faults::kinds::*;

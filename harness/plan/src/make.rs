@@ -71,6 +71,7 @@ pub(crate) fn unchecked_plan(campaign: &Campaign, seed: u64) -> Plan {
         lost_nodes: Vec::new(),
         triggers,
         interruptions: BTreeMap::new(),
+        bare_quorums: Default::default(),
         waits: Vec::new(),
         record_events: false,
         calibration: None,

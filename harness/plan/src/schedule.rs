@@ -10,7 +10,7 @@
 //! - A wipe overlaps no other fault, and has its quiet time before and after it.
 //! - An upgrade or a `replace-and-return` overlaps no other fault.
 //! - With `interruptions`, a subject's command overlaps only the fault that is meant to hit it ([`interruptions`]).
-//! - With `bare_quorums`, further faults surround some restarts, and overlap no other fault ([`bare_quorums`]).
+//! - The rounds of [`bare_quorums`] come first, and overlap no other fault.
 //! - A fault with a trigger overlaps only the crash that provokes its event.
 //! - A fault on connections meets neither a subject's commands nor a query for the leader.
 //! - No partition lies entirely inside a fault that stops all of its senders.
@@ -39,7 +39,7 @@ use rand::{Rng, RngExt};
 
 use super::Phases;
 use super::ring::assign_members;
-use crate::bounds::BARE_QUORUM_QUIET_MS;
+use crate::bounds::bare_quorums_ms;
 use crate::campaign::{Campaign, FAULTS_MAX, FaultKind, FaultSchedule, Span, Variant, expects_convergence};
 use crate::targets::Cluster;
 use crate::{Fault, PacketChoice, PlannedFault};
@@ -134,8 +134,6 @@ struct SampledFault {
     isolates_changes: bool,
     /// Whether custom faults overlap no other fault, which leaves room for their interruptions.
     isolates_commands: bool,
-    /// Whether a long quiet time admits no other fault, which leaves room for a bare quorum.
-    has_bare_quorums: bool,
     /// Whether the fault starts after all earlier faults have ended.
     is_last: bool,
     duration: Span,
@@ -172,7 +170,6 @@ impl FaultSampler<'_> {
             at_leader: kind.target.as_ref().map_or(schedule.at_leader, |target| *target == Target::Leader),
             isolates_changes: self.cluster.subject.is_some(),
             isolates_commands: schedule.has_interruptions,
-            has_bare_quorums: schedule.has_bare_quorums,
             is_last: false,
             duration: kind.duration,
             quiet_ms: kind.quiet_ms,
@@ -302,7 +299,7 @@ impl Timeline {
             placed: Vec::new(),
             samples: Vec::new(),
             at_once,
-            from_ms: phases.faults_from_ms(),
+            from_ms: phases.faults_from_ms() + bare_quorums_ms(schedule.bare_quorums),
             until_ms: phases.faults_until_ms(),
             gap_min_ms: schedule.between.min_ms,
         }
@@ -342,7 +339,6 @@ impl Timeline {
                 || placed.triggered.is_some()
                 || sampled.triggered.is_some()
                 || (sampled.isolates_commands && (is_custom(&placed.fault) || is_custom(&sampled.fault)))
-                || (sampled.has_bare_quorums && placed.quiet_ms.max(sampled.quiet_ms) >= BARE_QUORUM_QUIET_MS)
                 || (sampled.isolates_changes && (placed.fault.changes_ring() || sampled.fault.changes_ring()))
                 || (from_ms + sampled.length_ms <= placed.until_ms && silences(&placed.fault, &sampled.fault))
         });

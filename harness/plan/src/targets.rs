@@ -329,16 +329,9 @@ fn preferring(nodes: &[NodeId], is_preferred: impl Fn(NodeId) -> bool) -> Vec<No
     if preferred.is_empty() { nodes.to_vec() } else { preferred }
 }
 
-/// Returns the node of a fault that restarts a single node with its disk.
-pub(crate) fn restarted_node(fault: &Fault) -> Option<NodeId> {
-    let keeps_disk = matches!(fault.kind(), "crash" | "power-cut" | "leave" | "failing-disk" | "full-disk");
-    match fault.processes()[..] {
-        [node] if keeps_disk && fault.empties().is_empty() => Some(node),
-        _ => None,
-    }
-}
-
-/// Returns whether the faults of a variant have such a node.
+/// Returns whether the faults of a variant restart a single node with its disk.
 pub(crate) fn can_restart_one(variant: Variant, nodes: u16) -> bool {
-    restarted_node(&variant.draw(nodes, &mut hearsay_workloads::stream(0, "fault-sample", 0))).is_some()
+    let fault = variant.draw(nodes, &mut hearsay_workloads::stream(0, "fault-sample", 0));
+    let keeps_disk = matches!(fault.kind(), "crash" | "power-cut" | "leave" | "failing-disk" | "full-disk");
+    keeps_disk && fault.processes().len() == 1 && fault.empties().is_empty()
 }

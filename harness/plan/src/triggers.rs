@@ -41,9 +41,9 @@ impl Plan {
         self.waits.iter().any(|wait| self.faults.iter().any(|planned| planned.id == wait.fault))
     }
 
-    /// Returns whether any step of the fault schedule depends on the system.
+    /// Returns whether any step of the fault schedule may be skipped because of the system.
     pub fn waits_for_events(&self) -> bool {
-        self.is_paced() || self.triggered_faults().next().is_some()
+        self.is_paced() || self.triggered_faults().any(|(_, trigger)| !trigger.is_optional)
     }
 
     /// Removes the triggers and waits whose faults are no longer in the plan.
@@ -51,6 +51,7 @@ impl Plan {
         let exists = |id: &String| self.faults.iter().any(|planned| planned.id == *id);
         self.triggers.retain(|id, _| exists(id));
         self.interruptions.retain(|id, interruption| exists(id) && exists(&interruption.of));
+        self.bare_quorums.retain(exists);
         self.waits.retain(|wait| exists(&wait.fault));
     }
 

@@ -110,6 +110,9 @@ pub struct Plan {
     /// The faults that hit a change of the members or a maintenance command, by ID.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub interruptions: BTreeMap<String, Interruption>,
+    /// The IDs of the faults that keep the cluster at a bare quorum. They do not wait until the replicas agree.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub bare_quorums: BTreeSet<String>,
     /// The points at which the fault schedule waits until the cluster makes progress.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub waits: Vec<crate::Wait>,

@@ -125,7 +125,7 @@ struct Probe {
 pub fn examine_requirements(plan: &Plan, firewall: FirewallKind, disks: DiskKind) -> Vec<Check> {
     let faults = || plan.faults.iter().map(|planned| &planned.fault);
     let needs_disks = faults().any(|fault| fault.needs_disks() && !plan.optional_faults.contains(fault.kind()))
-        || plan.triggers.values().any(|trigger| trigger.event.file_operation().is_some());
+        || plan.triggers.values().any(|trigger| trigger.event.file_operation().is_some() && !trigger.is_optional);
     let has_only_link_faults =
         !plan.faults.is_empty() && faults().all(|fault| crate::links::EMULATED_KINDS.contains(&fault.kind()));
     let disks = if needs_disks && disks == DiskKind::Auto { DiskKind::Served } else { disks };

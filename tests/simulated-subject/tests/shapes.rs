@@ -112,11 +112,36 @@ fn a_fault_does_not_move_to_a_leader_that_the_next_fault_will_stop() {
 fn a_bare_quorum_shows_the_loss_of_one_node_that_its_peers_would_hide() {
     let campaign = "workload: {register: {keys: 4, clients: 4, rate: 60, writes_per_key: 4, revisits: 50}}\n\
         phases: {warmup: 1s, faults: 30s, healed: 1s}\n\
-        faults: {between: 300ms, bare_quorums: true, kinds: [power-cut: {nodes: one, for: 300ms, quiet: 7s, at_least: 2}]}";
+        faults: {between: 300ms, bare_quorums: 6, kinds: [power-cut: {nodes: one, for: 300ms, quiet: 3s, at_least: 2}]}";
     let caught = |campaign: &str| {
         let correct = |seed| Case { seed, ..brief(Design { has_local_reads: false, ..Design::with_leader() }) };
         run(&correct(1), campaign).expect(AsExpected);
         (1..=4).filter(|seed| is_violation(&run(&with_bug(Bug::NoFsync, correct(*seed)), campaign))).count()
     };
-    assert_eq!([caught(campaign), caught(&campaign.replace("bare_quorums: true, ", ""))], [4, 0]);
+    assert_eq!([caught(campaign), caught(&campaign.replace("bare_quorums: 6, ", ""))], [4, 0]);
+}
+
+#[test]
+fn bare_quorums_wait_for_a_slow_start_and_end_early() {
+    let campaign = "workload: {register: {keys: 4, clients: 4, rate: 40}}\nphases: {warmup: 1s, faults: 26s, healed: 1s}\n\
+        faults: {between: 300ms, bare_quorums: 10, kinds: [crash: {nodes: one, for: 300ms, weight: 0}]}";
+    for (start_ms, expected) in [(50, 10..=10), (6_000, 2..=5)] {
+        let timing = Timing { start: milliseconds(start_ms), ..Timing::default() };
+        let design = Design { has_local_reads: false, ..Design::with_leader() };
+        let run = run(&Case { design, timing, ..Case::default() }, campaign);
+        let outages = Vec::from_iter(run.expect(AsExpected).report.faults.iter().filter(|it| it.id.ends_with("-away")));
+        let rounds = outages.len() - 1;
+        assert!(expected.contains(&rounds), "{}", run.text());
+        assert_eq!(run.text().contains(&format!("the bare quorums ended after round {rounds},")), rounds < 10);
+        assert!(period_ms(outages[1]).count() as u64 >= start_ms + 1_000, "{}", run.text());
+    }
+}
+
+#[test]
+fn no_further_round_restarts_a_node_that_hangs() {
+    let campaign = "workload: {register: {keys: 4, clients: 4, rate: 40}}\n\
+        phases: {warmup: 1s, faults: 26s, healed: 1s, converge_within: 10s}\n\
+        faults: {between: 300ms, bare_quorums: 10, kinds: [crash: {nodes: one, for: 300ms, at_least: 0, weight: 0}]}";
+    let run = run(&with_bug(Bug::HangsAtRestart, Case::default()), campaign);
+    assert!(is_violation(run.expect_text("the bare quorums ended after round 1,")), "{}", run.text());
 }

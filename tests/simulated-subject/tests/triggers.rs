@@ -53,6 +53,18 @@ fn a_trigger_is_armed_before_the_restart_and_is_untested_if_it_never_fires() {
 }
 
 #[test]
+fn an_optional_trigger_injects_its_fault_at_the_event_or_at_the_end_of_its_wait() {
+    let plan = plan("at_least: 2, when: {log: ready, within: 3s, optional: true}");
+    for (case, delay_ms) in [(firing_on(2, 800), 800), (with_leader(), 3_000)] {
+        let run = case.run(&plan).unwrap();
+        let faults = &run.expect_problems(&[]).report.faults;
+        assert!(faults.len() == 2 && faults.iter().all(|fault| fault.bit), "{faults:?}");
+        assert!(period_ms(&faults[0]).start.abs_diff(plan.faults[0].at_ms + delay_ms) < 5, "{faults:?}");
+        assert!(period_ms(&faults[1]).count() >= 1_990, "{faults:?}");
+    }
+}
+
+#[test]
 fn a_change_of_leader_is_provoked_and_affects_the_successor() {
     let run = with_leader().run(&plan("at_least: 4, when: {leader: change}")).unwrap();
     assert_eq!(Vec::from_iter(run.report.faults.iter().map(|fault| &fault.nodes)), ["n3", "n2"].repeat(4));

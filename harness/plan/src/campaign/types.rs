@@ -208,8 +208,8 @@ pub struct FaultSchedule {
     pub at_leader: bool,
     /// Whether a further fault hits each change of the members and each repeated maintenance command.
     pub has_interruptions: bool,
-    /// Whether a restarted node becomes the only witness of the latest writes.
-    pub has_bare_quorums: bool,
+    /// The number of rounds in which one node becomes the only witness of the latest writes.
+    pub bare_quorums: u16,
     /// The kinds of faults to sample from.
     pub kinds: Vec<FaultKind>,
     /// The kinds from which the fault that is never healed is sampled.
@@ -232,7 +232,7 @@ impl FaultSchedule {
             });
             needs.sum::<u64>() + gap_ms
         };
-        needs(false).max(needs(true))
+        crate::bounds::bare_quorums_ms(self.bare_quorums) + needs(false).max(needs(true))
     }
 
     pub(crate) fn has_triggers(&self) -> bool {

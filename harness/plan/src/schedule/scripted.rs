@@ -1,6 +1,6 @@
 //! Generates the faults of a scenario. The steps name the targets, so the seed chooses only the details.
 
-use hearsay_faults::{PartitionShape, Target, Trigger};
+use hearsay_faults::{PartitionShape, Target};
 use hearsay_workloads::stream;
 
 use super::Generated;
@@ -17,7 +17,7 @@ pub(crate) fn generate_scripted(script: &Script, campaign: &Campaign, seed: u64)
         if let Some(when) = &scripted.when {
             let aimed = Some(fault.aimed_nodes()).filter(|nodes| !nodes.is_empty());
             let watched = aimed.unwrap_or_else(|| campaign.cluster.members.clone());
-            let trigger = Trigger::new(when.event.clone(), watched, when.occurrence.0, when.within_ms);
+            let trigger = when.trigger(watched, when.occurrence.0);
             generated.triggers.insert(scripted.id.clone(), trigger);
         }
         generated.faults.push(PlannedFault::new(scripted.id.clone(), 0, 0, fault));

@@ -39,7 +39,7 @@ pub(super) fn sample_trigger(
     let watched = if when.provoke == Provocation::Restart { own } else { cluster.candidates(kind, variant) };
 
     let occurrence = rng.random_range(when.occurrence.0..=when.occurrence.1);
-    let mut trigger = Trigger::new(when.event.clone(), watched, occurrence, when.within_ms);
+    let mut trigger = when.trigger(watched, occurrence);
     trigger.entry = schedule.kinds.iter().position(|entry| entry == kind);
 
     Some(Triggered {

@@ -22,6 +22,9 @@ use crate::subject::standard::{
 pub(crate) const FAULT_PATTERN: &str = "fault_pattern";
 pub(crate) const EXTRA_FAULTS: &str = "extra_faults";
 
+/// The number of rounds of bare quorums, which is enough to try each event of a round twice.
+const BARE_QUORUM_ROUNDS: u16 = 22;
+
 /// The campaign keys that each part of a shape changes, without the name of the workload.
 const NODE_KEYS: &[&str] = &["cluster", "zones", "faults.kinds", "faults.lasting"];
 const FAULT_KEYS: &[&str] =
@@ -172,10 +175,10 @@ impl<'a> ShapeSampler<'a> {
         let is_free = !self.is_pinned(&["faults.bare_quorums"]) && !self.subject.swarm.excludes(BARE_QUORUMS);
         if is_free && can_have_bare_quorums(&subject, self.workload) {
             // Replicas hide most losses of a single node, so every varied seed that may have bare quorums gets them.
-            let is_ruled_out = pattern.omits_restarts() || shape.rules_out(BARE_QUORUMS) || shape.rules_out("crash");
-            shape.has_bare_quorums = self.is_varied() && !is_ruled_out;
-            self.pick(BARE_QUORUMS, &[false, true]);
-            self.correct(BARE_QUORUMS, &shape.has_bare_quorums.to_string());
+            let is_ruled_out = shape.rules_out(BARE_QUORUMS) || shape.rules_out("crash");
+            shape.bare_quorums = if self.is_varied() && !is_ruled_out { BARE_QUORUM_ROUNDS } else { 0 };
+            self.pick(BARE_QUORUMS, &[0, BARE_QUORUM_ROUNDS]);
+            self.correct(BARE_QUORUMS, &shape.bare_quorums.to_string());
         }
 
         let is_free = !self.is_pinned(&["faults.interruptions"]) && !self.subject.swarm.excludes(INTERRUPTIONS);

@@ -216,50 +216,64 @@ fn interruptions_that_cannot_happen_are_refused() {
 }
 
 #[test]
-fn after_a_bare_quorum_only_the_restarted_node_has_seen_the_latest_writes() {
-    let mut episodes = 0;
-    for plan in plans("survives: [join]\nswarm: {nodes: [4, 5]}", &["rate=1"], 10) {
+fn in_each_round_of_bare_quorums_one_minority_is_down() {
+    let mut events = BTreeSet::new();
+    for plan in plans("survives: [wipe-before-repair, join]\nswarm: {nodes: [4, 5]}", &["rate=1"], 10) {
         let find = |id: String| plan.faults.iter().find(|planned| planned.id == id);
-        let is_wanted = plan.varied.iter().any(|it| it.name == "bare_quorums" && it.value == "true");
-        let mut count = 0;
-        for restart in &plan.faults {
-            let Some(before) = find(format!("{}-before", restart.id)) else { continue };
-            let after = find(format!("{}-after", restart.id)).unwrap();
-            assert!(before.at_ms < restart.at_ms && before.until_ms() == restart.until_ms());
-            assert!(restart.at_ms < after.at_ms && after.at_ms < restart.until_ms());
-
-            let command = find(format!("{}-command1", restart.id)).unwrap();
-            let running = command.fault.processes();
-            assert!(before.at_ms < command.at_ms && command.until_ms() < restart.at_ms);
-            assert!(before.fault.processes().iter().all(|node| !running.contains(node)));
-            assert!(after.fault.processes().iter().all(|node| running.contains(node)));
-            assert_eq!(after.fault.processes().len(), before.fault.processes().len());
-            assert!(!after.fault.processes().contains(&restart.fault.processes()[0]));
-            count += 1;
+        assert_eq!(plan.bare_quorums.is_empty(), plan.seed == 1);
+        if plan.seed == 1 {
+            continue;
         }
-        assert!(if is_wanted { count >= 2 } else { count == 0 }, "{count} in seed {}", plan.seed);
-        episodes += count;
+
+        let end_ms = find("q22-away".to_owned()).unwrap().until_ms();
+        assert!(plan.faults.iter().all(|it| plan.bare_quorums.contains(&it.id) == (it.at_ms < end_ms)));
+        for number in 1..22 {
+            let stale = find(format!("q{}-away", number - 1)).unwrap();
+            let leaving = find(format!("q{number}-away")).unwrap();
+            let command = find(format!("q{number}-command"));
+            let has_all_nodes = command.is_some_and(|command| stale.until_ms() < command.at_ms);
+            assert!(stale.at_ms + 1_300 <= leaving.at_ms && (leaving.at_ms < stale.until_ms()) != has_all_nodes);
+            let mut down = BTreeSet::from_iter(stale.fault.processes());
+            down.extend(leaving.fault.processes());
+            assert_eq!(down.len(), (plan.cluster.members.len() - 1) / 2 * 2);
+
+            let Some(restart) = find(format!("q{number}")) else { continue };
+            assert!(restart.until_ms() == stale.until_ms() && !down.contains(&restart.fault.only_node().unwrap()));
+        }
+        let wipe = find("q22".to_owned()).unwrap();
+        assert!(wipe.fault.kind() == "wipe" && find("q21-away".to_owned()).unwrap().until_ms() < wipe.at_ms);
+        assert!(!plan.waits_for_events() && plan.interruptions.values().any(|it| it.of.ends_with("-command")));
+        events.extend(plan.triggers.values().map(|trigger| trigger.event.clone()));
     }
-    assert!(episodes >= 14, "{episodes}");
+    assert!(events.len() >= 7, "{events:?}");
+
+    // Most systems may lose a write if they lose its last two copies in this way.
+    for plan in plans("survives: [wipe]", &["rate=1"], 10) {
+        assert!(plan.faults.iter().all(|it| it.fault.kind() != "wipe" || !plan.bare_quorums.contains(&it.id)));
+    }
 }
 
 #[test]
 fn bare_quorums_and_extra_faults_can_be_pinned_and_ruled_out() {
-    let has_bare_quorum = |plan: &Plan| plan.faults.iter().any(|planned| planned.id.ends_with("-after"));
-    for plan in plans("", &["rate=1", "bare_quorums=true", "extra_faults=connections"], 3) {
+    let has_bare_quorum = |plan: &Plan| plan.faults.iter().any(|planned| planned.id == "q3-away");
+    for plan in plans("", &["rate=1", "bare_quorums=3", "extra_faults=connections"], 3) {
         assert!(has_bare_quorum(&plan));
         let resets = plan.faults.iter().filter(|planned| planned.fault.kind() == "connection-reset");
         let hits_clients = |planned: &PlannedFault| planned.fault.pairs().unwrap().pairs[0].1 == Endpoint::Clients;
         assert_eq!(BTreeSet::from_iter(resets.map(hits_clients)), [false, true].into());
     }
-    assert!(!plans("", &["rate=1", "bare_quorums=false"], 10).iter().any(has_bare_quorum));
+    assert!(!plans("", &["rate=1", "bare_quorums=0"], 10).iter().any(has_bare_quorum));
     for plan in plans("swarm: {without: [bare_quorums, dying-disks]}", &["rate=1"], 10) {
         assert!(!has_bare_quorum(&plan) && !has_fault(&plan, "failing-disk") && !has_fault(&plan, "full-disk"));
     }
 
     for (settings, expected) in [
-        (["bare_quorums=true", "nodes=2"], "at least three nodes"),
-        (["bare_quorums=true", "faults.kinds=[crash: {nodes: one, for: 1s}]"], "quiet: 7s"),
+        (["bare_quorums=3", "nodes=2"], "at least three nodes"),
+        (["bare_quorums=3", "faults.kinds=[pause: {nodes: one, for: 1s}]"], "restarts any one node"),
+        (
+            ["bare_quorums=3", "faults.kinds=[crash: {nodes: one, for: 1s, when: {log: a}}]"],
+            "its own nodes and moments",
+        ),
     ] {
         let error = try_plan(SUBJECT, &settings, SwarmMode::Shapes, 1).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}");

@@ -56,6 +56,8 @@ pub enum Deletes {
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Survived {
     Wipe,
+    /// A wipe while another replica still lacks some acknowledged writes.
+    WipeBeforeRepair,
     Restore,
     Join,
     Retire,

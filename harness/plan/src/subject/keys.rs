@@ -122,11 +122,12 @@ pub const SUBJECT_KEYS: &[KeySpec] = &[
     key!("pending_work", Shape::Boolean, default "false",
         "Whether the client program reports each node's [undelivered hints and running \
          transfers](client-protocol.md#pending-work). Hearsay then waits for them before it compares the replicas."),
-    key!("survives", Shape::List(&Shape::Word(&["wipe", "restore", "join", "retire", "replace", "address-change",
-        "lasting-crash", "lasting-partition"])),
+    key!("survives", Shape::List(&Shape::Word(&["wipe", "wipe-before-repair", "restore", "join", "retire", "replace",
+        "address-change", "lasting-crash", "lasting-partition"])),
         default "[]",
         "Additional faults under which the promises hold. The standard campaign injects them. A `lasting` fault is \
-         [never healed](lasting-faults.md)."),
+         [never healed](lasting-faults.md). `wipe-before-repair` implies `wipe`, and adds a wipe \
+         [while another replica is stale](standard-campaign.md#bare-quorums)."),
     key!("repair_interval", Shape::Duration(1, super::behavior::REPAIR_INTERVAL_MAX_MS), unset "at most 2s",
         "The time between two runs of the system's anti-entropy. The standard campaign allows that time for a \
          repair after a node has lost data, and before it checks convergence."),

@@ -17,6 +17,7 @@ impl Survived {
     pub(super) fn name(self) -> &'static str {
         match self {
             Survived::Wipe => "wipe",
+            Survived::WipeBeforeRepair => "wipe-before-repair",
             Survived::Restore => "restore",
             Survived::Join => "join",
             Survived::Retire => "retire",
@@ -32,11 +33,23 @@ impl Survived {
         match self {
             Survived::Join | Survived::AddressChange => 1,
             Survived::Wipe | Survived::Restore | Survived::Replace | Survived::LastingCrash => 2,
-            Survived::Retire | Survived::LastingPartition => 3,
+            Survived::WipeBeforeRepair | Survived::Retire | Survived::LastingPartition => 3,
         }
     }
 
     pub(super) fn applies_to(self, subject: &Subject) -> bool {
-        subject.levels.behavior.survives.contains(&self) && subject.nodes >= self.nodes_min()
+        self.is_declared_by(subject) && subject.nodes >= self.nodes_min()
+    }
+
+    pub(super) fn is_declared_by(self, subject: &Subject) -> bool {
+        let listed = &subject.levels.behavior.survives;
+        listed.contains(&self) || (self == Survived::Wipe && listed.contains(&Survived::WipeBeforeRepair))
+    }
+}
+
+impl Subject {
+    /// Returns whether the promises hold if a node loses its disk before the other replicas have caught up.
+    pub(crate) fn survives_wipe_before_repair(&self) -> bool {
+        Survived::WipeBeforeRepair.is_declared_by(self)
     }
 }

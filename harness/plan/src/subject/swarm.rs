@@ -17,7 +17,7 @@ const VALUES_MAX: usize = 100;
 /// The names that rule out the deletes of a workload, and the faults during changes and commands.
 pub(super) const DELETE: &str = "delete";
 pub(crate) const INTERRUPTIONS: &str = "interruptions";
-/// The name that rules out the crashes around a restart.
+/// The name that rules out the rounds of bare quorums.
 pub(crate) const BARE_QUORUMS: &str = "bare_quorums";
 /// The kinds of faults that a pattern can have.
 const PATTERN_KINDS: [&str; 11] = [

@@ -51,6 +51,7 @@ pub(super) fn scenario(run: &FailedRun, anomaly: &Anomaly, mut events: Vec<Event
             preload.within_ms = None;
         }
         plan.waits.clear();
+        plan.bare_quorums.clear();
         plan.drawn.clear();
     });
     if !plan.runs_workload() {

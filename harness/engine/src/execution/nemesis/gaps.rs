@@ -125,7 +125,9 @@ impl Nemesis<'_> {
                 true => "skipped: no connection was established".to_owned(),
                 false => format!("skipped: too little traffic ({} replies, none affected)", healed.shown("replies")),
             };
-        } else if spared_connections || (may_be_idle && !report.bit && healed.met_no_activity()) {
+        } else if spared_connections
+            || (!report.bit && (self.is_in_round(index) || (may_be_idle && healed.met_no_activity())))
+        {
             self.gaps.idle_faults.push(index);
         }
     }

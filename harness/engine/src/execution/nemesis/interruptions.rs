@@ -4,8 +4,9 @@
 //! is also healed there, because the command may wait for the node that it affects.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
-use futures::future::join;
+use futures::future::{FutureExt, join};
 use hearsay_core::NodeId;
 use hearsay_faults::{Evidence, HarnessResult, Step};
 use hearsay_support::NS_PER_MS;
@@ -47,8 +48,11 @@ impl Nemesis<'_> {
         self.arm_next(&[PlannedStep { at_ms: plan.faults[other].at_ms, step: FaultStep::Inject, index: other }])
             .await?;
         let duration = self.interruptions.durations.get(&fault.title()).copied().unwrap_or(UNMEASURED);
+        let has_ended = Rc::clone(&self.triggers.has_command_ended);
+        let injection = injection.inspect(|_| has_ended.set(true));
         let interruption = Box::pin(self.interrupt(other, began + duration * u64::from(percent) / 100));
         let (evidence, interrupted) = join(injection, interruption).await;
+        has_ended.set(false);
         interrupted.and(evidence)
     }
 

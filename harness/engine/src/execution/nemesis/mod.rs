@@ -18,6 +18,7 @@
 //! In a scenario, the [`steps`] decide the order instead of the clock.
 
 mod backups;
+mod bare_quorums;
 mod gaps;
 mod injection;
 mod interruptions;
@@ -113,6 +114,7 @@ pub(super) struct Nemesis<'a> {
     backups: backups::Backups,
     gaps: gaps::Gaps<'a>,
     interruptions: interruptions::Interruptions,
+    bare_quorums: bare_quorums::BareQuorums,
 }
 
 impl<'a> Nemesis<'a> {
@@ -139,6 +141,7 @@ impl<'a> Nemesis<'a> {
             backups: backups::Backups::new(plan),
             gaps: Default::default(),
             interruptions: Default::default(),
+            bare_quorums: Default::default(),
         }
     }
 
@@ -156,6 +159,7 @@ impl<'a> Nemesis<'a> {
         self.report_gaps(outcome, load_stopped);
         self.report_unfired_triggers(outcome);
         self.report_waits(outcome);
+        self.report_omitted_rounds(outcome);
         self.skip_idle_faults();
         self.excuse_maintenance();
         for (index, report) in self.ledger.reports.iter_mut() {

@@ -70,7 +70,7 @@ impl Nemesis<'_> {
         (has_writes && first_ms + TOLERANCE_MAX / NS_PER_MS <= self.plan.phases.warmup_ms).then_some(first_ms)
     }
 
-    fn has_continuation(&self) -> bool {
+    pub(super) fn has_continuation(&self) -> bool {
         let after_end = self.plan.phases.load_ms() * NS_PER_MS + 1;
         self.environment.pace().is_some_and(|pace| pace.supply(self.plan, after_end) == after_end)
     }

@@ -38,7 +38,8 @@ impl Nemesis<'_> {
                 self.disarm();
                 self.skip_for(index, Obstacle::Late)?;
             }
-            if has_run || self.ledger.obstacles.contains_key(&index) {
+            let gap_ms = steps[..position].last().map_or(0, |previous| at_ms - previous.at_ms);
+            if has_run || self.ledger.obstacles.contains_key(&index) || self.omits_step(upcoming, gap_ms) {
                 continue;
             }
 
@@ -48,8 +49,9 @@ impl Nemesis<'_> {
             if position == 0 {
                 self.await_first_polls().await;
             }
-            let gap_ms = steps[..position].last().map_or(0, |previous| at_ms - previous.at_ms);
+            let is_in_round = self.is_in_round(index);
             match step {
+                _ if is_in_round && position > 0 => {}
                 FaultStep::Inject if self.is_lasting(index) => {
                     self.repeat_failed_maintenance().await?;
                     self.prepare_lasting_fault().await?;
@@ -62,8 +64,9 @@ impl Nemesis<'_> {
                     self.await_detection().await;
                 }
             }
-            let safety = if step == FaultStep::Inject { self.await_copies(upcoming).await? } else { Ok(()) };
-            if step == FaultStep::Inject && safety.is_ok() {
+            let awaits_copies = step == FaultStep::Inject && !is_in_round;
+            let safety = if awaits_copies { self.await_copies(upcoming).await? } else { Ok(()) };
+            if awaits_copies && safety.is_ok() {
                 self.await_transfers(index).await;
                 self.await_second_copies(index, gap_ms).await;
             }
@@ -89,7 +92,12 @@ impl Nemesis<'_> {
             let gap_ms = next_ms.saturating_sub(at_ms);
             let aims_at_transfer = upcoming.len() > 1 && self.aims_at_transfer(gap_ms);
             let is_aimed = if step == FaultStep::Heal { aims_at_transfer } else { self.triggers.has(index) };
-            if !self.triggers.is_armed() && !self.plan.is_paced() && !is_aimed {
+            if self.triggers.is_armed() || self.plan.is_paced() {
+                continue;
+            }
+            if is_in_round {
+                self.await_quorum(gap_ms).await;
+            } else if !is_aimed {
                 self.await_service(gap_ms).await;
             }
         }

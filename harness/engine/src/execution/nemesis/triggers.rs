@@ -8,14 +8,15 @@
 //! The trigger is armed before those heals, so it sees the entire recovery of a node that restarts.
 //! At most one trigger is armed, and no other fault is injected until it is disarmed.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
-
+use std::rc::Rc;
 use std::time::Duration;
 
 use hearsay_core::NodeId;
 use hearsay_faults::{Event, HarnessResult, PartitionShape, Step, Trigger};
 
-use hearsay_plan::{Fault, Plan};
+use hearsay_plan::{Fault, Plan, PlannedFault};
 use hearsay_support::NS_PER_MS;
 
 use super::ledger::Obstacle;
@@ -27,19 +28,21 @@ use crate::schedule::FaultStep;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The number of acknowledged writes that show progress. The first may have been in flight already.
-const PROGRESS_WRITES: u64 = 4;
+pub(super) const PROGRESS_WRITES: u64 = 4;
 
 /// The triggers and waits of a run. The maps are keyed by the index of the fault.
 #[derive(Default)]
 pub(super) struct Triggers {
     planned: BTreeMap<usize, Trigger>,
 
-    /// Whether the plan has triggers or waits.
+    /// Whether the plan has waits, or triggers that are not optional.
     pub(super) exist: bool,
     armed: Option<usize>,
     unfired: BTreeSet<usize>,
     /// A description of each event at which a trigger fired.
     pub(super) fired: BTreeMap<usize, String>,
+    /// Whether the command that the armed trigger is meant to interrupt has ended.
+    pub(super) has_command_ended: Rc<Cell<bool>>,
     /// The most recently observed leader.
     pub(super) leader: Option<NodeId>,
 }
@@ -92,7 +95,7 @@ impl Nemesis<'_> {
     }
 
     /// Waits for the trigger of a fault, and moves the fault to the node on which it fired. Returns
-    /// whether it fired.
+    /// whether the fault is due.
     pub(super) async fn await_trigger(&mut self, index: usize) -> HarnessResult<bool> {
         let primitives = self.environment.primitives();
         let planned = &self.plan.faults[index];
@@ -102,10 +105,22 @@ impl Nemesis<'_> {
 
         let began = primitives.now();
         let latest = self.faults_end().saturating_sub(planned.duration_ms * NS_PER_MS);
-        let timeout = primitives.sleep_until(latest.min(began + trigger.within_ms * NS_PER_MS));
+        let timeout = async {
+            let deadline = latest.min(began + trigger.within_ms * NS_PER_MS);
+            if trigger.is_optional {
+                self.await_last_chance(index, deadline).await
+            } else {
+                primitives.sleep_until(deadline).await
+            }
+        };
         let Some(firing) = unless_ended(self.environment, before(timeout, self.firing(&trigger))).await else {
             return Ok(false);
         };
+        if firing.is_none() && trigger.is_optional {
+            self.disarm();
+            self.environment.facts().unfired_triggers.insert(planned.id.clone());
+            return Ok(true);
+        }
 
         let Some((node, event)) = firing else {
             let seconds = (primitives.now() - began) as f64 / 1e9;
@@ -138,6 +153,23 @@ impl Nemesis<'_> {
         self.log(&report, "triggered", None, Some(&description))?;
         self.triggers.fired.insert(index, description);
         Ok(true)
+    }
+
+    /// Completes when the optional trigger at `index` is no longer worth a wait. In a round of bare quorums, it is meant
+    /// for a command or for a start of its node, and waits only as long as these last.
+    async fn await_last_chance(&self, index: usize, deadline: u64) {
+        if !self.is_in_round(index) {
+            return self.environment.sleep_until(deadline).await;
+        }
+        let began = self.now();
+        let planned = &self.plan.faults[index];
+        let is_restarted = |other: &PlannedFault| other.until_ms() == planned.at_ms && other.fault.restarts();
+        let starting = if self.plan.faults.iter().any(is_restarted) { planned.fault.only_node() } else { None };
+        let deadline = deadline + if starting.is_some() { self.waits.startup } else { 0 };
+        let has_started = || starting.is_some_and(|node| self.probe.has_answered_since(node, began));
+        while self.now() < deadline && !self.triggers.has_command_ended.get() && !has_started() {
+            self.environment.primitives().sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Completes when the armed trigger fires.
@@ -222,7 +254,8 @@ impl Nemesis<'_> {
         };
         let mut covered: BTreeSet<_> = self.triggers.fired.keys().map(combination).collect();
 
-        for (index, report) in self.ledger.reports.iter().filter(|(index, _)| self.triggers.has(**index)) {
+        let is_required = |index: &usize| self.triggers.planned.get(index).is_some_and(|trigger| !trigger.is_optional);
+        for (index, report) in self.ledger.reports.iter().filter(|(index, _)| is_required(index)) {
             if covered.insert(combination(index)) {
                 let help = match self.triggers.unfired.contains(index) {
                     true if self.plan.is_scenario() => "check the pattern, or raise `within`".to_owned(),

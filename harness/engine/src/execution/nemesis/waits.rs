@@ -47,7 +47,7 @@ pub(crate) const LIMIT_HELP: &str = "if the system needs longer, raise `phases.c
 pub(super) struct Waits {
     pub(super) limit: Duration,
     /// The time that the cluster needed to start.
-    startup: u64,
+    pub(super) startup: u64,
     /// The nodes that have not served since a fault was healed.
     returning: BTreeMap<NodeId, Returning>,
     /// The faults that left a node without data and whose recovery is not verified, by index.
@@ -182,6 +182,16 @@ impl Nemesis<'_> {
             self.waits.silent = silent().collect();
             self.waits.silent_at = self.now();
         }
+    }
+
+    /// Returns whether every node that was started and is not affected by a fault has answered a probe or a client.
+    pub(super) fn have_started_nodes_served(&self) -> bool {
+        let absent = self.probe.active().absent;
+        let pace = self.environment.pace();
+        self.waits.returning.iter().all(|(node, &Returning { since, is_starting })| {
+            let has_served = pace.is_some_and(|it| it.state().served.get(node) > Some(&since));
+            !is_starting || absent.contains(node) || has_served || self.probe.has_answered_since(*node, since)
+        })
     }
 
     /// Waits until the injection at the start of `upcoming` cannot destroy the last copy of any data.

@@ -157,9 +157,9 @@ pub(super) const FAULTS_KEYS: &[KeySpec] = &[
     key!("interruptions", Shape::Boolean, default "false",
         "Whether a further fault [hits each change of the members](standard-campaign.md#interruptions), and each \
          maintenance command after its first run. Requires a subject."),
-    key!("bare_quorums", Shape::Boolean, default "false",
-        "Whether further crashes leave a restarted node as the [only witness](standard-campaign.md#bare-quorums) of the \
-         latest writes. Requires a subject."),
+    key!("bare_quorums", Shape::Integer(0, crate::bounds::BARE_QUORUM_ROUNDS_MAX), default "0",
+        "The number of rounds in which one node is the [only witness](standard-campaign.md#bare-quorums) of the latest \
+         writes. Requires a subject."),
     key!("lasting", Shape::List(&Shape::Any("fault")), unset "every fault is healed",
         "The choices for a last fault that is [never healed](lasting-faults.md), such as \
          `[{crash: {nodes: one}}]`."),

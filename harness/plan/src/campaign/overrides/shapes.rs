@@ -52,7 +52,7 @@ fn load_standard(
         overrides.iter().cloned().partition(|setting| [FAULT_PATTERN, EXTRA_FAULTS].contains(&setting.key()));
     let mut shape = CampaignShape {
         nodes: others.iter().find_map(node_count),
-        has_bare_quorums: others.iter().any(asks_for_bare_quorums),
+        bare_quorums: others.iter().find_map(bare_quorums).unwrap_or(0),
         ..CampaignShape::default()
     };
     let load = |shape: &CampaignShape| edit(find(name_or_path, shape)?, &others, is_swarm);
@@ -98,9 +98,10 @@ fn node_count(setting: &Override) -> Option<u16> {
     if matches!(setting.key(), "nodes" | "cluster.nodes") { setting.value().parse().ok() } else { None }
 }
 
-/// A bare quorum needs a restart with room around it, which the plain shape lacks.
-fn asks_for_bare_quorums(setting: &Override) -> bool {
-    setting.key().trim_start_matches("faults.") == BARE_QUORUMS && setting.value() == "true"
+/// Returns the number of rounds of bare quorums, if the override sets it. The fault phase needs the time for them.
+fn bare_quorums(setting: &Override) -> Option<u16> {
+    let is_set = setting.key().trim_start_matches("faults.") == BARE_QUORUMS;
+    if is_set { setting.value().parse().ok() } else { None }
 }
 
 /// Returns the choice that the user has set for `key`, if there is one.

@@ -8,7 +8,7 @@ use super::ring::check_spares;
 use super::target::Entry;
 use super::when::trigger_problem;
 use crate::Subject;
-use crate::bounds::{BARE_QUORUM_QUIET_MS, FAULTS_MAX};
+use crate::bounds::FAULTS_MAX;
 use crate::campaign::keys::FAULTS_KEYS;
 use crate::campaign::types::FaultSchedule;
 use crate::subject::Purpose;
@@ -55,14 +55,14 @@ pub(super) fn read_faults(
     let optional = fields.get("optional").map(|node| read_optional(node, reader));
     let optional = optional.unwrap_or_default();
     let has_interruptions = fields.flag(INTERRUPTIONS, reader)?;
-    let has_bare_quorums = fields.flag(BARE_QUORUMS, reader)?;
+    let bare_quorums = fields.number(BARE_QUORUMS, reader)?;
     let schedule = FaultSchedule {
         between,
         at_once,
         spares,
         at_leader,
         has_interruptions,
-        has_bare_quorums,
+        bare_quorums,
         kinds,
         lasting,
         optional,
@@ -70,7 +70,9 @@ pub(super) fn read_faults(
     if has_interruptions && let Some(choice) = fields.get(INTERRUPTIONS) {
         check_interruptions(&schedule, choice, cluster.subject, reader);
     }
-    if has_bare_quorums && let Some(choice) = fields.get(BARE_QUORUMS) {
+    if bare_quorums > 0
+        && let Some(choice) = fields.get(BARE_QUORUMS)
+    {
         check_bare_quorums(&schedule, choice, cluster, reader);
     }
     check_spares(&schedule, node, reader);
@@ -178,20 +180,20 @@ fn check_interruptions(schedule: &FaultSchedule, node: &Node, subject: Option<&S
 
 /// Refuses `bare_quorums` where they have no effect, or where the crashes would destroy the data.
 fn check_bare_quorums(schedule: &FaultSchedule, node: &Node, cluster: &Cluster<'_>, reader: &mut Reader) {
-    let has_room = |kind: &FaultKind| {
-        let has_fixed_node = kind.target.as_ref().map_or(!schedule.at_leader, |target| *target != Target::Leader);
-        let is_quiet_restart = kind.quiet_ms >= BARE_QUORUM_QUIET_MS
-            && kind.variants.iter().any(|it| can_restart_one(*it, cluster.members.len() as u16));
-        has_fixed_node && kind.when.is_none() && is_quiet_restart
+    let is_restart = |kind: &FaultKind| {
+        kind.target.is_none() && kind.variants.iter().any(|it| can_restart_one(*it, cluster.members.len() as u16))
     };
     if cluster.members.len() < 3 || !cluster.subject.is_some_and(Subject::has_equal_nodes_with_disks) {
         let message =
             format!("`{BARE_QUORUMS}` needs a subject with at least three nodes, with disks and without roles");
         reader.note(Mistake::new(node.place, message).help("remove the key"));
-    } else if !schedule.kinds.iter().any(has_room) {
-        let error = Mistake::new(node.place, "no restart of a single node has the quiet time for a bare quorum");
-        let quiet = show_ms(BARE_QUORUM_QUIET_MS);
-        reader.note(error.help(format!("add `power-cut: {{nodes: one, for: 500ms, quiet: {quiet}}}` to `kinds`")));
+    } else if schedule.at_leader || schedule.has_triggers() {
+        let error = Mistake::new(node.place, format!("`{BARE_QUORUMS}` chooses its own nodes and moments"));
+        reader.note(error.help("remove the key, or remove `faults.target` and the `when` of each fault"));
+    } else if !schedule.kinds.iter().any(is_restart) {
+        let error =
+            Mistake::new(node.place, format!("`{BARE_QUORUMS}` needs a kind of fault that restarts any one node"));
+        reader.note(error.help("add `power-cut: {nodes: one, for: 500ms}` to `kinds`"));
     }
 }
 

@@ -305,5 +305,6 @@ fn trigger(trigger: &Trigger) -> FlowMap {
     }
     keys.add_some("occurrence", Some(trigger.occurrence).filter(|occurrence| *occurrence > 1));
     keys.add("within", show_ms(trigger.within_ms));
+    keys.add_some("optional", trigger.is_optional.then_some(true));
     keys
 }

@@ -7,7 +7,7 @@ use hearsay_workloads::COMMAND;
 
 use super::patterns::mixed;
 use super::{CampaignShape, ExtraFaults, FaultPattern, Needs};
-use crate::bounds::BARE_QUORUM_QUIET_MS;
+use crate::bounds::bare_quorums_ms;
 use crate::subject::behavior::Survived;
 use crate::subject::{Purpose, Subject};
 
@@ -67,8 +67,8 @@ impl Faults {
         let pattern = shape.pattern.unwrap_or(FaultPattern::Mixed);
         let mut faults = pattern.faults(subject, workload, needs, shape.focus);
         shape.extra_faults.unwrap_or(ExtraFaults::None).add_to(&mut faults, subject);
-        if shape.has_bare_quorums {
-            faults.add_bare_quorums(subject, shape);
+        if shape.bare_quorums > 0 {
+            faults.add_bare_quorums(shape.bare_quorums);
         }
         let plain = mixed(subject, workload, needs);
         faults.optional = faults.names().filter(|kind| !plain.has(kind)).map(str::to_owned).collect();
@@ -117,24 +117,13 @@ impl Faults {
         self.names().any(|name| name == kind)
     }
 
-    /// Adds the restarts that have room for a bare quorum. A failing or full disk gets that room too.
-    fn add_bare_quorums(&mut self, subject: &Subject, shape: &CampaignShape) {
-        let quiet = format!("quiet: {BARE_QUORUM_QUIET_MS}ms, weight: 0");
-        let mut restarts = vec![("crash", "[200ms, 600ms]"), ("power-cut", "[200ms, 600ms]")];
-        for kind in ["failing-disk", "full-disk"] {
-            if self.has(kind) {
-                restarts.push((kind, "[1s, 2s]"));
-            }
+    /// Adds the rounds of bare quorums, and lists the kinds of faults that only they have in this pattern.
+    fn add_bare_quorums(&mut self, rounds: u16) {
+        for (kind, parameters) in [("crash", ""), ("power-cut", ""), ("leave", ""), ("slow-disk", "sync: 150ms, ")] {
+            self.add(kind, format!("nodes: one, {parameters}for: 200ms, at_least: 0, weight: 0"));
         }
-        for (kind, length) in restarts.into_iter().filter(|(kind, _)| !shape.rules_out(kind)) {
-            self.add(kind, format!("nodes: one, for: {length}, {quiet}"));
-            self.seconds += 12;
-        }
-        if subject.faults.values().any(|fault| fault.purpose == Purpose::Maintenance) && !self.has("slow-disk") {
-            self.add("slow-disk", "nodes: all, sync: [20ms, 200ms], for: [1s, 2s], weight: 0");
-            self.seconds += 2;
-        }
-        self.settings.push("bare_quorums: true".to_owned());
+        self.seconds += bare_quorums_ms(rounds).div_ceil(1_000);
+        self.settings.push(format!("bare_quorums: {rounds}"));
     }
 
     /// Replaces the restarts with those that a system survives without files: one node at a time, which

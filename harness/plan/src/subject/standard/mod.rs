@@ -33,7 +33,8 @@ pub(crate) struct CampaignShape {
     pub(crate) focus: u16,
     pub(crate) extra_faults: Option<ExtraFaults>,
     pub(crate) has_interruptions: bool,
-    pub(crate) has_bare_quorums: bool,
+    /// The number of rounds of bare quorums.
+    pub(crate) bare_quorums: u16,
     pub(crate) clients: Option<u32>,
     pub(crate) keys: KeyPattern,
     pub(crate) has_cold_keys: bool,

@@ -27,7 +27,7 @@ impl Subject {
         for fault in Survived::ALL.into_iter().filter(|fault| !faults.contains(&fault.name())).chain(lasting) {
             let name = format!("`{}`", fault.name());
             let nodes = fault.nodes_min();
-            match (self.levels.behavior.survives.contains(&fault), members >= nodes.into()) {
+            match (fault.is_declared_by(self), members >= nodes.into()) {
                 (true, false) => omit(name, format!("This fault needs at least {nodes} nodes.")),
                 (false, true) => undeclared.push(name),
                 _ => {}
