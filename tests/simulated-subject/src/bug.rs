@@ -85,7 +85,30 @@ pub enum Bug {
     FlushIsNotAtomic,
 }
 
+/// The way in which one fault triggers a bug.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Onset {
+    /// The first suitable fault damages the store for good, so later faults trigger nothing.
+    Once,
+    /// Each suitable fault has an effect of its own.
+    Repeated,
+}
+
 impl Bug {
+    /// Returns how one fault triggers the bug, or `None` if the bug needs no fault or several.
+    pub(crate) fn onset(self) -> Option<Onset> {
+        match self {
+            Bug::HintFlaps | Bug::TokenPerNode | Bug::DropsOldUpdates | Bug::ShortScans => None,
+            Bug::DropsSiblings | Bug::KeepsSiblings | Bug::DeletesSiblings => None,
+            Bug::SecondCrashIsFatal | Bug::FlushIsNotAtomic => None,
+            Bug::HangsAtRestart | Bug::StaysReadOnly | Bug::ShardStaysUnreadable | Bug::ShedsWrites => {
+                Some(Onset::Once)
+            }
+            Bug::LeavesRing | Bug::NeverFailsOver | Bug::StaysSplit | Bug::ViewFlaps => Some(Onset::Once),
+            _ => Some(Onset::Repeated),
+        }
+    }
+
     /// Returns whether the bug can break a guarantee of a design.
     pub(crate) fn applies_to(self, design: &Design) -> bool {
         let has_registers = design.data_type == DataType::Register;

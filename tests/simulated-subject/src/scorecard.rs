@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use comfy_table::{CellAlignment, Table, presets};
 use hearsay_engine::exit::Outcome;
+use hearsay_engine::report::FaultReport;
 use hearsay_plan::Plan;
 
-use crate::bug::Bug;
+use crate::bug::{Bug, Onset};
 use crate::case::Case;
 use crate::run::{Run, RunError};
 
@@ -28,7 +30,7 @@ pub struct Score {
     pub outcome: Outcome,
     /// Whether the store did something that a correct store never does.
     pub had_effect: bool,
-    /// Whether the report named the fault that triggered the first effect.
+    /// Whether the report named the fault that triggered the bug.
     pub named_fault: bool,
 }
 
@@ -51,7 +53,7 @@ impl Score {
             case,
             outcome: run.report.outcome,
             had_effect: run.effect.is_some(),
-            named_fault: names_trigger(&run),
+            named_fault: case.bug.and_then(Bug::onset).is_some_and(|onset| names_trigger(&run, onset)),
         })
     }
 
@@ -73,19 +75,27 @@ impl Score {
     }
 }
 
-/// Returns whether the earliest onset names a fault that was active at the first effect, or else the last one before it.
-fn names_trigger(run: &Run) -> bool {
-    let Some(time) = run.effect_time.map(|time| time.as_nanos() as u64) else { return false };
-    let begun = || run.report.faults.iter().filter(|fault| fault.from.is_some_and(|from| from <= time));
-    let mut triggers = Vec::from_iter(begun().filter(|fault| fault.to.is_none_or(|to| time <= to)));
-    if triggers.is_empty() {
-        triggers.extend(begun().max_by_key(|fault| fault.to));
+/// Returns the faults that were active at a time, or else the last one before it.
+fn faults_at(run: &Run, time: Duration) -> Vec<&FaultReport> {
+    let time = time.as_nanos() as u64;
+    let begun =
+        || run.report.faults.iter().filter(|fault| !fault.left_out && fault.from.is_some_and(|from| from <= time));
+    let mut faults = Vec::from_iter(begun().filter(|fault| fault.to.is_none_or(|to| time <= to)));
+    if faults.is_empty() {
+        faults.extend(begun().max_by_key(|fault| fault.to));
     }
+    faults
+}
+
+/// Returns whether the earliest onset of the report names a fault that has triggered the bug, among few suspects.
+fn names_trigger(run: &Run, onset: Onset) -> bool {
+    let effects = run.effect_times.iter().take(if onset == Onset::Once { 1 } else { usize::MAX });
+    let mut triggers = effects.flat_map(|time| faults_at(run, *time));
     let suspects = match run.report.onsets.iter().min_by_key(|onset| onset.to) {
         Some(onset) => onset.faults.clone(),
         None => Vec::from_iter(run.report.problems.iter().find_map(|problem| problem.fault.clone())),
     };
-    suspects.len() <= SUSPECTS_MAX && triggers.iter().any(|fault| suspects.contains(&fault.id))
+    suspects.len() <= SUSPECTS_MAX && triggers.any(|fault| suspects.contains(&fault.id))
 }
 
 /// The results of many standard campaigns.
@@ -170,8 +180,8 @@ impl fmt::Display for Scorecard {
         write_table(f, &["correct store", "runs", "false violations", "unknown", "passed"], rows.collect())?;
         let rows = broken.iter().map(|(bug, scores)| {
             let affected = Vec::from_iter(scores.iter().copied().filter(|score| score.had_effect));
-            let named = count(&affected, |score| score.is_violation() && score.named_fault);
-            (bug.to_string(), [&[scores.len(), affected.len()], &results(&affected)[..], &[named]].concat())
+            let named = bug.onset().map(|_| count(&affected, |score| score.is_violation() && score.named_fault));
+            (bug.to_string(), [&[scores.len(), affected.len()], &results(&affected)[..], named.as_slice()].concat())
         });
         write_table(
             f,
@@ -184,7 +194,8 @@ impl fmt::Display for Scorecard {
             let is_affected = |score: &Score| score.case.bug == Some(*bug) && score.had_effect;
             let unknown = self.seeds(&format!("{bug} was unknown"), |it| is_affected(it) && it.is_unknown());
             let passed = self.seeds(&format!("{bug} had an effect and passed"), |it| is_affected(it) && it.is_pass());
-            let is_unnamed = |it: &Score| is_affected(it) && it.is_violation() && !it.named_fault;
+            let is_unnamed =
+                |it: &Score| is_affected(it) && it.is_violation() && !it.named_fault && bug.onset().is_some();
             let unnamed = self.seeds(&format!("{bug} was caught without its fault"), is_unnamed);
             unknown.into_iter().chain(passed).chain(unnamed)
         });

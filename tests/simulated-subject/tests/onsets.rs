@@ -3,7 +3,7 @@
 use hearsay_engine::exit::Outcome::{NotConverged, Violation};
 use hearsay_report::batch::KnownFindings;
 use hearsay_report::{BatchTally, CampaignTally, Layout};
-use hearsay_simulated_subject::{Bug, Case, DataType, Run};
+use hearsay_simulated_subject::{Bug, Case, DataLoss, DataType, Design, Run};
 
 use crate::cases::{Expect, run, run_standard, storing, with_bug};
 
@@ -132,4 +132,24 @@ fn an_outage_that_later_faults_interrupt_names_its_first_fault() {
     let run = run(&with_bug(Bug::ShardStaysUnreadable, Case::default()), campaign);
     run.expect_text("The failures are older than f");
     assert_eq!(run.report.onset_of("recovery").unwrap().faults, ["f1"], "{}", run.text());
+}
+
+#[test]
+fn a_lasting_damage_names_its_first_fault_although_later_faults_did_not_wait() {
+    let faults = "phases: {warmup: 2s, faults: 14s, healed: 1s, converge_within: 5s}\n\
+        faults: {between: 300ms, bare_quorums: 4, kinds: [crash: {nodes: one, for: 300ms, weight: 0}]}";
+    let campaign = format!("workload: {{register: {{keys: 4, clients: 4, rate: 60}}}}\n{faults}");
+    let run = run(&with_bug(Bug::ShedsWrites, Case::default()), &campaign);
+    let onset = run.expect_text("The failures are older than").report.onset_of("recovery").unwrap();
+    assert!(onset.faults.iter().all(|id| id.starts_with("q0") || id.starts_with("q1")), "{}", run.text());
+}
+
+#[test]
+fn a_key_that_only_a_wiped_node_lacks_names_the_wipe() {
+    let campaign = "workload: {register: {keys: 4, clients: 4, rate: 20}}\npreload: {keys: 30}\n\
+        phases: {warmup: 1s, faults: 30s, healed: 1s, converge_within: 5s}\n\
+        faults: {between: 1s, kinds: [crash: {nodes: one, for: 500ms, at_least: 4}, wipe: {for: 300ms, weight: 0}]}";
+    let design = Design { survives: Some(DataLoss::Wipe), write_copies: 2, ..Design::default() };
+    let run = run(&with_bug(Bug::RefillSkipsOneKey, Case { design, ..Case::default() }), campaign);
+    expect_faults(&run, "preload", &["wipe"]);
 }

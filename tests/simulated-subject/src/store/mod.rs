@@ -14,7 +14,7 @@ mod scans;
 mod siblings;
 mod views;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::resume_unwind;
 use std::sync::{Arc, Mutex, MutexGuard, TryLockError};
 use std::time::Duration;
@@ -71,6 +71,8 @@ impl SharedStore {
             is_hurt: false,
             shed_writes: 0,
             effect: None,
+            effect_times: Vec::new(),
+            skipped_repairs: BTreeSet::new(),
         };
         for node in store.ids() {
             store.start(node);
@@ -115,6 +117,9 @@ pub(crate) struct Store {
     /// The number of writes that [`Bug::ShedsWrites`] has seen.
     shed_writes: u64,
     effect: Option<(Instant, String)>,
+    effect_times: Vec<Instant>,
+    /// The stamps of the writes that a repair has left out on each node.
+    skipped_repairs: BTreeSet<(NodeId, u64)>,
 }
 
 impl Store {
@@ -256,9 +261,17 @@ impl Store {
         self.has(bug) && self.is_hurt
     }
 
-    /// Records that the store has done something that a correct store never does. Only the first effect is kept.
+    /// Records that the store has done something that a correct store never does. Only the first effect keeps its description.
     pub(crate) fn note_effect(&mut self, description: String) {
         self.effect.get_or_insert((self.began + self.now, description));
+        self.effect_times.push(self.began + self.now);
+    }
+
+    /// Records that a node still lacks a write. The cause is the fault at the time of that write, unless a wipe has erased it.
+    fn note_missed_write(&mut self, node: NodeId, write: &Write, description: String) {
+        let was_erased = write.stamp <= self.node(node).wiped_after;
+        self.effect.get_or_insert((self.began + self.now, description));
+        self.effect_times.push(self.began + if was_erased { self.now } else { Duration::from_micros(write.stamp) });
     }
 
     /// Describes the first effect. Its time counts from `load_began`, like the times in the history.
@@ -270,9 +283,9 @@ impl Store {
         })
     }
 
-    /// Returns the time of the first effect, counted from `load_began`.
-    pub(crate) fn effect_time(&self, load_began: Option<Instant>) -> Option<Duration> {
-        self.effect.as_ref()?.0.checked_duration_since(load_began?)
+    /// Returns the times of the effects since `load_began`.
+    pub(crate) fn effect_times(&self, load_began: Option<Instant>) -> Vec<Duration> {
+        Vec::from_iter(self.effect_times.iter().filter_map(|time| time.checked_duration_since(load_began?)))
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {

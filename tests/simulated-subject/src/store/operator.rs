@@ -38,7 +38,7 @@ impl Store {
         }
         if self.has(Bug::RepairSkipsTombstones) && write.value.is_null() {
             if !disk.value(write.cell).is_null() {
-                self.note_effect(format!("a repair left a deleted value on {replica}"));
+                self.note_missed_write(replica, write, format!("a repair left a deleted value on {replica}"));
             }
         } else if self.case.timing.transfer.is_zero() {
             self.merge(replica, write);

@@ -137,8 +137,9 @@ impl Store {
         // The node gets the write from any peer that it does not ignore.
         let is_source = |peer: &NodeId| !self.ignores(node, *peer) && !self.node(*peer).disk.lacks(write);
         let has_source = !self.skips_repair(node, write) && self.peers(node).iter().any(is_source);
-        if *self.node(node).disk.value(write.cell) != write.value && !is_in_flight && !has_source {
-            self.note_effect(format!("anti-entropy left an outdated value on {node}"));
+        let is_outdated = *self.node(node).disk.value(write.cell) != write.value && !is_in_flight && !has_source;
+        if is_outdated && self.skipped_repairs.insert((node, write.stamp)) {
+            self.note_missed_write(node, write, format!("anti-entropy left an outdated value on {node}"));
         }
     }
 

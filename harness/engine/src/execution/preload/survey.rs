@@ -77,6 +77,9 @@ impl Survey {
         if let Some(change) = change.filter(|change| change.is_required && !is_changed) {
             let defect = if change.is_delete { Defect::Resurrected } else { Defect::Stale };
             self.report(defect, index, node, || format!("has its preloaded value despite an acknowledged {change}"));
+            let changes = &mut self.check.findings.entry(defect).or_default().changes;
+            let (first, last) = changes.unwrap_or((change.time, change.time));
+            *changes = Some((first.min(change.time), last.max(change.time)));
             return None;
         }
         Some(is_changed)
@@ -117,7 +120,7 @@ impl Survey {
             check.findings.entry(*defect).or_insert_with(|| {
                 let note = "Ordinary reads returned these results, although the last round of the check did not.";
                 let examples = findings.examples.iter().cloned().chain([note.to_owned()]).collect();
-                Findings { counts: findings.counts.clone(), examples }
+                Findings { examples, ..findings.clone() }
             });
             check.is_permanent = true;
         }

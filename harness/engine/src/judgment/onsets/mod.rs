@@ -6,18 +6,20 @@
 //! operations.rs  from the operations of a counterexample
 //! counters.rs    from the reads of a counter
 //! outages.rs     from the operations that kept failing
+//! preload.rs     from the final check of the preloaded keys
 //! ```
 
 mod counters;
 mod operations;
 mod outages;
+mod preload;
 mod replicas;
 mod views;
 
 use std::collections::BTreeSet;
 
 use hearsay_checkers::gossip::CONVERGENCE;
-use hearsay_checkers::{Judgement, Kind, Verdict};
+use hearsay_checkers::{Judgement, Verdict};
 use hearsay_plan::{PRELOAD, Plan};
 use hearsay_workloads::{Expectation, MEMBERSHIP, RESTARTS};
 
@@ -112,10 +114,15 @@ fn of_verdict(run: &Run<'_>, plan: &Plan, verdict: &mut Verdict, has_rule: bool)
         }
         CONVERGENCE if verdict.operations.is_empty() => operations::of_last_changes(run, plan),
         MEMBERSHIP => views::locate(run, plan, verdict),
-        PRELOAD => of_preloaded_keys(run, plan, verdict),
+        PRELOAD => preload::locate(run, plan),
         RESTARTS => Some(at_end(run)),
         _ if let Some(outage) = damaged_at(verdict).and_then(|time| outages::locate(run, verdict, time)) => {
             Some(outage)
+        }
+        _ if let Some(relapse) =
+            damaged_at(verdict).and_then(|time| views::earlier_relapse(run, plan, verdict, time)) =>
+        {
+            Some(relapse)
         }
         _ if let Some(time) = first_match_time(verdict).or(older_difference(verdict)).or(damaged_at(verdict)) => {
             Some(Located::at(time))
@@ -129,22 +136,6 @@ fn of_verdict(run: &Run<'_>, plan: &Plan, verdict: &mut Verdict, has_rule: bool)
 fn at_end(run: &Run<'_>) -> Located {
     let last_operation = run.spans().iter().map(|span| span.time.start).max();
     Located::at(last_operation.or(run.record.outcome.phases.last().map(|phase| phase.to)).unwrap_or(0))
-}
-
-/// No run watches the preloaded keys, but only a fault that stops a node or moves its data can lose an old key. Any
-/// fault can undo an overwrite or a delete.
-fn of_preloaded_keys(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Located> {
-    let onset = Onset { from: 0, ..at_end(run).onset };
-    if !verdict.kinds.first()?.is(Kind::Lost) {
-        let sentence =
-            "The keys went wrong at an unknown time of the run, because no client reads them before its end.";
-        return (!plan.faults.is_empty()).then(|| Located::described(onset, sentence.to_owned()));
-    }
-    let suspects = plan.faults.iter().filter(|planned| crate::schedule::may_stop_nodes(plan, &planned.fault));
-    let faults = Vec::from_iter(suspects.map(|planned| planned.id.clone()));
-    let sentence =
-        "The keys were lost at an unknown time of the run. Only faults that stop a node or move data count here.";
-    (!faults.is_empty()).then(|| Located::described(Onset { faults, ..onset }, sentence.to_owned()))
 }
 
 /// Selects the faults of an onset. If it has some already, they are the candidates.

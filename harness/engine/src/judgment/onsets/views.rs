@@ -1,7 +1,7 @@
 //! Finds the moment at which a view of the members became wrong for good.
 
-use hearsay_checkers::Verdict;
 use hearsay_checkers::gossip::{Difference, Differences, State, membership};
+use hearsay_checkers::{Kind, Verdict};
 use hearsay_core::NodeId;
 use hearsay_plan::Plan;
 
@@ -36,4 +36,27 @@ pub(super) fn locate(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Lo
         moment(to)
     );
     Some(Located::described(Onset { node: Some(node.to_string()), from, to, ..Onset::default() }, sentence))
+}
+
+/// Locates the first view that became wrong without a fault, if that was before the fault which `recovery` blames for the
+/// wrong views at the time `damaged`.
+pub(super) fn earlier_relapse(run: &Run<'_>, plan: &Plan, verdict: &Verdict, damaged: u64) -> Option<Located> {
+    if !matches!(verdict.kinds.first()?.known()?, Kind::MissingMember | Kind::FormerMember) {
+        return None;
+    }
+    let blamed = run.case.faults.iter().filter(|fault| fault.to <= damaged).max_by_key(|fault| fault.to)?;
+    let mut state = State::new(setup(plan));
+    let mut differences = Differences::default();
+    for observation in run.records.observations.iter().take_while(|it| it.time() < blamed.from) {
+        let update = observation.for_checkers();
+        state.apply(&update);
+        differences.follow(&state, &update);
+        if differences.has_relapse() {
+            let time = observation.time();
+            let sentence =
+                format!("A view had become wrong without a fault before {}, at {}.", blamed.id, moment(time));
+            return Some(Located { sentence: Some(sentence), ..Located::at(time) });
+        }
+    }
+    None
 }

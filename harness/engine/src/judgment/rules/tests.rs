@@ -444,7 +444,7 @@ fn a_lost_replica_excuses_only_ordinary_reads_of_a_preloaded_key_that_may_have_a
         (Defect::Lost, 1, false, false, Unknown),
         (Defect::Lost, 1, false, true, Violation),
     ] {
-        let findings = [(defect, Findings { counts: [(node, 1)].into(), examples: Vec::new() })].into();
+        let findings = [(defect, Findings { counts: [(node, 1)].into(), ..Findings::default() })].into();
         let check = Some(PreloadCheck { keys: 9, is_local, is_permanent, findings, ..PreloadCheck::default() });
         let fixture = subject("set", "set", &set_history("ok", ["[1]", "[1]"]))
             .with_plan(|plan| plan.expect.extend([("preload".to_owned(), Holds)]))
@@ -456,7 +456,7 @@ fn a_lost_replica_excuses_only_ordinary_reads_of_a_preloaded_key_that_may_have_a
 
 #[test]
 fn a_lost_replica_excuses_no_stale_preloaded_key_under_a_strong_model() {
-    let findings = [(Defect::Stale, Findings { counts: [(1, 1)].into(), examples: Vec::new() })].into();
+    let findings = [(Defect::Stale, Findings { counts: [(1, 1)].into(), ..Findings::default() })].into();
     let check = Some(PreloadCheck { keys: 9, is_permanent: true, findings, ..PreloadCheck::default() });
     let fixture = subject("register", "linearizable", CORRECT)
         .with_plan(|plan| plan.expect.extend([("preload".to_owned(), Holds)]))

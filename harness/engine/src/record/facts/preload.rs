@@ -69,4 +69,7 @@ pub struct Findings {
     pub counts: BTreeMap<u16, u64>,
     /// Descriptions of the first few.
     pub examples: Vec<String>,
+    /// The times of the first and the last change that the copies lack, in nanoseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changes: Option<(u64, u64)>,
 }
