@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// A bugID selects one injected bug. BUGS.md and HELD-OUT.md describe them.
+// A bugID selects one injected bug. BUGS.md describes them.
 type bugID int
 
 const (

@@ -1,0 +1,3 @@
+module tidekv
+
+go 1.27
