@@ -88,10 +88,12 @@ pub enum Bug {
 /// The way in which one fault triggers a bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Onset {
-    /// The first suitable fault damages the store for good, so later faults trigger nothing.
-    Once,
+    /// The first partition or restart damages the store for good.
+    FirstDisruption,
+    /// The fault at the first effect damages the store for good.
+    FirstEffect,
     /// Each suitable fault has an effect of its own.
-    Repeated,
+    EachEffect,
 }
 
 impl Bug {
@@ -101,11 +103,10 @@ impl Bug {
             Bug::HintFlaps | Bug::TokenPerNode | Bug::DropsOldUpdates | Bug::ShortScans => None,
             Bug::DropsSiblings | Bug::KeepsSiblings | Bug::DeletesSiblings => None,
             Bug::SecondCrashIsFatal | Bug::FlushIsNotAtomic => None,
-            Bug::HangsAtRestart | Bug::StaysReadOnly | Bug::ShardStaysUnreadable | Bug::ShedsWrites => {
-                Some(Onset::Once)
-            }
-            Bug::LeavesRing | Bug::NeverFailsOver | Bug::StaysSplit | Bug::ViewFlaps => Some(Onset::Once),
-            _ => Some(Onset::Repeated),
+            Bug::StaysReadOnly | Bug::ShardStaysUnreadable | Bug::ShedsWrites => Some(Onset::FirstDisruption),
+            Bug::LeavesRing | Bug::ViewFlaps => Some(Onset::FirstDisruption),
+            Bug::HangsAtRestart | Bug::NeverFailsOver | Bug::StaysSplit => Some(Onset::FirstEffect),
+            _ => Some(Onset::EachEffect),
         }
     }
 

@@ -71,8 +71,8 @@ pub struct Run {
     pub report: RunReport,
     /// The first effect of the bug, according to the store itself.
     pub effect: Option<String>,
-    /// The times of all effects in the history.
-    pub effect_times: Vec<Duration>,
+    /// The times in the history at which a fault has triggered the bug.
+    pub trigger_times: Vec<Duration>,
     /// The plan after the calibration.
     pub plan: Plan,
     /// The time from the start of the workload to the end of the run.
@@ -164,11 +164,11 @@ impl Case {
 
         let load_began = machine.recorder.get().map(|recorder| recorder.start().into());
         let effect = machine.store.lock().effect(load_began);
-        let effect_times = machine.store.lock().effect_times(load_began);
+        let trigger_times = machine.store.lock().trigger_times(load_began);
         Ok(Run {
             report: judge(Some(&plan), RunRecord::load(&plan, directory, "", outcome), Request::default()),
             effect,
-            effect_times,
+            trigger_times,
             plan,
             duration: Duration::from_nanos(machine.now()),
             down_at_end: machine.down_nodes(),

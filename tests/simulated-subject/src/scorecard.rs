@@ -9,7 +9,7 @@ use hearsay_engine::exit::Outcome;
 use hearsay_engine::report::FaultReport;
 use hearsay_plan::Plan;
 
-use crate::bug::{Bug, Onset};
+use crate::bug::Bug;
 use crate::case::Case;
 use crate::run::{Run, RunError};
 
@@ -18,7 +18,7 @@ const UNKNOWN_PERCENT_MAX: usize = 1;
 /// The number of seeds that one line lists.
 const SEEDS_SHOWN_MAX: usize = 10;
 
-/// The number of suspects among which a fault counts as named.
+/// The number of suspects that the text of a report lists.
 const SUSPECTS_MAX: usize = 3;
 
 /// The result of one standard campaign or scenario.
@@ -53,7 +53,7 @@ impl Score {
             case,
             outcome: run.report.outcome,
             had_effect: run.effect.is_some(),
-            named_fault: case.bug.and_then(Bug::onset).is_some_and(|onset| names_trigger(&run, onset)),
+            named_fault: names_trigger(&run),
         })
     }
 
@@ -87,15 +87,14 @@ fn faults_at(run: &Run, time: Duration) -> Vec<&FaultReport> {
     faults
 }
 
-/// Returns whether the earliest onset of the report names a fault that has triggered the bug, among few suspects.
-fn names_trigger(run: &Run, onset: Onset) -> bool {
-    let effects = run.effect_times.iter().take(if onset == Onset::Once { 1 } else { usize::MAX });
-    let mut triggers = effects.flat_map(|time| faults_at(run, *time));
+/// Returns whether the earliest onset of the report lists a fault that has triggered the bug.
+fn names_trigger(run: &Run) -> bool {
+    let mut triggers = run.trigger_times.iter().flat_map(|time| faults_at(run, *time));
     let suspects = match run.report.onsets.iter().min_by_key(|onset| onset.to) {
         Some(onset) => onset.faults.clone(),
         None => Vec::from_iter(run.report.problems.iter().find_map(|problem| problem.fault.clone())),
     };
-    suspects.len() <= SUSPECTS_MAX && triggers.any(|fault| suspects.contains(&fault.id))
+    triggers.any(|fault| suspects.iter().take(SUSPECTS_MAX).any(|id| *id == fault.id))
 }
 
 /// The results of many standard campaigns.

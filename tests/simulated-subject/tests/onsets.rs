@@ -31,6 +31,13 @@ fn a_missed_write_names_the_partition_and_may_need_more_time() {
 }
 
 #[test]
+fn a_write_that_a_stopped_node_missed_does_not_name_the_faults_of_other_nodes() {
+    let others = "wait: 2s, pause: {target: n2, for: 500ms}, ".repeat(3);
+    let steps = format!("write: {{key: x, via: n1}}, wait: 1s, crash: n3, write: {{key: x, via: n1}}, {others}heal");
+    expect_faults(&broken(Bug::NoAntiEntropy, &steps), "convergence", &["crash"]);
+}
+
+#[test]
 fn a_lost_write_names_the_power_cut_and_gets_no_advice() {
     let steps = "write: x, wait: 6s, partition: {target: n3, for: 500ms}, write: x, wait: converged, \
         power-cut: {target: [n1, n2, n3], for: 500ms}, wait: 2s, pause: {target: n2, for: 1s}";

@@ -5,6 +5,7 @@
 //! A counter's sum is treated like such a value. Each element of a set and each message has a difference of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use super::changes::Changes;
 use super::deliveries::Deliveries;
@@ -301,25 +302,36 @@ impl Differences {
     /// Returns the time until which the polls have confirmed a difference between two nodes that serve and reach each
     /// other, or `None` if the active faults explain the difference.
     pub fn unexplained_until(&self, state: &State, difference: &Difference) -> Option<u64> {
+        self.unexplained_periods(state, difference).into_iter().map(|period| period.end).max()
+    }
+
+    /// Returns a period for each such pair of nodes. For the values of a key, it begins when the older of the two values
+    /// arrived, because an older value of a third node says nothing about this pair. Otherwise it begins at 0.
+    pub fn unexplained_periods(&self, state: &State, difference: &Difference) -> Vec<Range<u64>> {
         let connects = |one, other| state.faults.connects(one, other) && state.is_serving(one);
+        let confirmed = || 0..difference.confirmed_until(state);
         match difference {
-            Difference::Copies(_) => state.faults.is_calm().then(|| difference.confirmed_until(state)),
+            Difference::Copies(_) => Vec::from_iter(state.faults.is_calm().then(confirmed)),
             Difference::View(node, peer) => {
                 let peer = if state.faults.outside.contains(peer) { node } else { peer };
-                connects(*node, *peer).then(|| difference.confirmed_until(state))
+                Vec::from_iter(connects(*node, *peer).then(confirmed))
             }
             _ => {
-                let asked = |node: &Node| state.polled[node].timelines.asked(difference.key().unwrap_or_default());
+                let key = difference.key().unwrap_or_default();
+                let asked = |node: &Node| state.polled[node].timelines.asked(key);
+                let has_values = matches!(difference, Difference::Values(_));
+                let arrived = |node: &Node| if has_values { held_since(&state.polled[node], key) } else { None };
                 let sides = self.sides(state, difference);
-                let mut until = None;
+                let mut periods = Vec::new();
                 for (position, (one, values)) in sides.iter().enumerate() {
                     for (other, other_values) in &sides[..position] {
                         if values != other_values && connects(*one, *other) && state.is_serving(*other) {
-                            until = until.max(Some(asked(one).min(asked(other))));
+                            let from = arrived(one).into_iter().chain(arrived(other)).min().unwrap_or(0);
+                            periods.push(from..asked(one).min(asked(other)));
                         }
                     }
                 }
-                until
+                periods
             }
         }
     }

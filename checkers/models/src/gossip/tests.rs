@@ -586,3 +586,19 @@ fn a_wrong_view_keeps_its_age_until_it_is_right_about_that_peer() {
     script.round(100, [&[1], ALL, ALL]).round(200, [&[1, 2], ALL, ALL]);
     assert_eq!(ages(&script), [(Difference::View(Node(1), Node(3)), 100)]);
 }
+
+#[test]
+fn the_old_value_of_a_stopped_node_does_not_age_a_difference_between_the_others() {
+    let mut script = Script::new(Topic::Replicas);
+    script.round(100, [&[1], &[2], &[2]]).down(150, &[1]).round(5_000, [&[], &[3], &[4]]);
+    script.round(5_200, [&[], &[3], &[5]]);
+
+    let mut state = State::new(Setup { contents: Contents::Registers, ..setup() });
+    let mut differences = Differences::default();
+    for update in &script.updates {
+        state.apply(update);
+        differences.follow(&state, update);
+    }
+    let periods = differences.unexplained_periods(&state, &Difference::Values("k".to_owned()));
+    assert_eq!(Vec::from_iter(periods.iter().map(|it| (it.start / NS_PER_MS, it.end / NS_PER_MS))), [(5_000, 5_200)]);
+}

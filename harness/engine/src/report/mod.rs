@@ -21,7 +21,7 @@ pub use operations::PhaseOperations;
 pub use types::{JudgedVerdict, RunReport};
 
 pub(crate) use coverage::{Coverage, Gap, ModelCoverage};
-pub(crate) use onset::{Onset, describe_loss, explains_each_kind};
+pub(crate) use onset::{LISTED_MAX, Onset, describe_loss, explains_each_kind};
 pub(crate) use operations::count_by_phase;
 pub(crate) use recoveries::{Elapsed, RecoveryTimes};
 pub(crate) use results::StalenessMeasurement;

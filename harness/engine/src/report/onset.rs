@@ -9,7 +9,7 @@ use super::types::RunReport;
 use crate::record::{FaultReport, seconds};
 
 /// The number of faults that a sentence lists.
-const LISTED_MAX: usize = 4;
+pub(crate) const LISTED_MAX: usize = 3;
 
 /// The period in which one kind of violation arose. Times are in nanoseconds since the start of the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,7 +30,7 @@ pub struct Onset {
     pub from: u64,
     /// The end of the period.
     pub to: u64,
-    /// The IDs of the faults that were active in the period, or else of the nearest faults.
+    /// The IDs of the faults that were active in the period, or else of the nearest faults. The likeliest come first.
     pub faults: Vec<String>,
     /// The distinct kinds of those faults, sorted.
     pub fault_kinds: Vec<String>,
@@ -51,7 +51,7 @@ impl RunReport {
 impl Onset {
     /// Returns the sentences that name the faults of the onset, among all faults of its run.
     pub fn describe_faults(&self, all: &[FaultReport]) -> String {
-        let faults = all.iter().filter(|fault| self.faults.contains(&fault.id));
+        let faults = self.faults.iter().filter_map(|id| all.iter().find(|fault| fault.id == *id));
         let (earlier, others): (Vec<_>, Vec<_>) = faults.partition(|it| it.to.is_some_and(|to| to < self.from));
         let (later, active): (Vec<_>, Vec<_>) = others.into_iter().partition(|it| it.from > Some(self.to));
         let healed =
@@ -61,8 +61,10 @@ impl Onset {
             (2.., ..) => {
                 let listed = Vec::from_iter(active.iter().take(LISTED_MAX).map(|fault| describe(fault))).join("; ");
                 let rest = active.len().checked_sub(LISTED_MAX).filter(|count| *count > 0);
-                let rest = rest.map(|count| format!("; and {count} more")).unwrap_or_default();
-                format!("Faults in that period: {listed}{rest}.{healed}")
+                match rest {
+                    Some(count) => format!("Likeliest faults in that period: {listed}; and {count} more.{healed}"),
+                    None => format!("Faults in that period: {listed}.{healed}"),
+                }
             }
             (0, None, None) => "No fault had begun by then.".to_owned(),
             (0, earlier, later) => {

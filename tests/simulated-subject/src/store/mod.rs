@@ -28,7 +28,7 @@ use self::network::Network;
 use self::node::{Cell, Node, Process};
 pub(crate) use self::node::{Disk, Key, Token, Write};
 pub(crate) use self::requests::{Reception, is_write};
-use crate::bug::Bug;
+use crate::bug::{Bug, Onset};
 use crate::case::Case;
 use crate::design::{DataType, Storage};
 
@@ -68,7 +68,7 @@ impl SharedStore {
             last_stamp: 0,
             promised: BTreeMap::new(),
             hint: None,
-            is_hurt: false,
+            hurt_at: None,
             shed_writes: 0,
             effect: None,
             effect_times: Vec::new(),
@@ -112,8 +112,8 @@ pub(crate) struct Store {
     promised: BTreeMap<Cell, Write>,
     /// The stale write that [`Bug::HintFlaps`] delivers again and again.
     hint: Option<(NodeId, Write)>,
-    /// Whether a partition or a restart has occurred.
-    is_hurt: bool,
+    /// The time of the first partition or restart.
+    hurt_at: Option<Duration>,
     /// The number of writes that [`Bug::ShedsWrites`] has seen.
     shed_writes: u64,
     effect: Option<(Instant, String)>,
@@ -125,7 +125,9 @@ pub(crate) struct Store {
 impl Store {
     /// Does the background work that is due.
     pub(crate) fn tick(&mut self) {
-        self.is_hurt |= !self.network.blocked.is_empty() || self.nodes.iter().any(|node| node.starts > 1);
+        if !self.network.blocked.is_empty() {
+            self.hurt_at.get_or_insert(self.now);
+        }
         if self.suffers(Bug::LeavesRing) {
             self.note_effect(format!("{SECOND_NODE} left the ring"));
         }
@@ -154,6 +156,9 @@ impl Store {
     pub(crate) fn start(&mut self, node: NodeId) -> bool {
         if self.runs(node) {
             return false;
+        }
+        if self.node(node).starts > 0 {
+            self.hurt_at.get_or_insert(self.now);
         }
         let timing = self.case.timing;
         let hangs = (self.has(Bug::HangsAtRestart) && self.node(node).starts > 0) || self.node(node).is_ruined;
@@ -258,7 +263,7 @@ impl Store {
 
     /// Returns whether a bug that needs a fault has begun.
     fn suffers(&self, bug: Bug) -> bool {
-        self.has(bug) && self.is_hurt
+        self.has(bug) && self.hurt_at.is_some()
     }
 
     /// Records that the store has done something that a correct store never does. Only the first effect keeps its description.
@@ -283,9 +288,15 @@ impl Store {
         })
     }
 
-    /// Returns the times of the effects since `load_began`.
-    pub(crate) fn effect_times(&self, load_began: Option<Instant>) -> Vec<Duration> {
-        Vec::from_iter(self.effect_times.iter().filter_map(|time| time.checked_duration_since(load_began?)))
+    /// Returns the times since `load_began` at which a fault has triggered the bug.
+    pub(crate) fn trigger_times(&self, load_began: Option<Instant>) -> Vec<Duration> {
+        let times = match self.case.bug.and_then(Bug::onset) {
+            None => Vec::new(),
+            Some(Onset::FirstDisruption) => Vec::from_iter(self.hurt_at.map(|time| self.began + time)),
+            Some(Onset::FirstEffect) => Vec::from_iter(self.effect_times.first().copied()),
+            Some(Onset::EachEffect) => self.effect_times.clone(),
+        };
+        Vec::from_iter(times.into_iter().filter_map(|time| time.checked_duration_since(load_began?)))
     }
 
     pub(crate) fn ids(&self) -> impl Iterator<Item = NodeId> + use<> {

@@ -112,3 +112,27 @@ exec python3 node.py $1 $2
     assert!(sentence.starts_with("n1 does not start after a crash"), "{summary:#}");
     assert!(sentence.ends_with("`table` during the command `rewrite`"), "{summary:#}");
 }
+
+#[test]
+fn a_round_of_bare_quorums_crashes_a_node_in_the_middle_of_its_recovery() {
+    require!(python, fuse);
+
+    let place = workspace("");
+    place.file(
+        "campaign.yaml",
+        "campaign: rounds\nsubject: subject.yaml\ncluster: {nodes: 3}\nworkload: {register: {keys: 2, clients: 2, rate: 40}}\n\
+         phases: {warmup: 1s, faults: 6s, healed: 1s}\nexpect: {linearizable: any}\n\
+         faults: {between: 500ms, bare_quorums: 1, kinds: [crash: {nodes: one, for: 100ms, weight: 0}]}\n",
+    );
+    let campaign = hearsay::campaign::load(&place.path().join("campaign.yaml").to_string_lossy()).unwrap();
+    let hits_truncation = |seed: &u64| {
+        let plan = hearsay::plan::make_plan(&campaign, *seed);
+        plan.bare_quorums.contains("q1-first") && plan.triggers["q1"].event.to_string().contains("truncation")
+    };
+    let seed = (1..500).find(hits_truncation).expect("some seed has this event").to_string();
+    let run = || place.run(&["run", "campaign.yaml", "--seed", &seed]);
+
+    run().expect_code(1).expect_output("fatal: epoch is empty");
+    place.file("start.sh", &START.replace("echo 1 > $2/epoch", "echo 1 > $2/new; mv $2/new $2/epoch"));
+    run().expect_code(0);
+}

@@ -27,7 +27,7 @@ use super::models::forbidden_logs::first_match_time;
 use super::models::recovery::{damaged_at, older_difference};
 use super::{Findings, Run};
 use crate::record::{FaultReport, ProblemKind, SECOND};
-use crate::report::{JudgedVerdict, Onset, describe_loss, explains_each_kind};
+use crate::report::{JudgedVerdict, LISTED_MAX, Onset, describe_loss, explains_each_kind};
 use crate::schedule::Topic;
 
 /// A fault that begins this soon after a change can still prevent its replication.
@@ -35,9 +35,6 @@ const REPLICATION_TIME: u64 = SECOND;
 
 /// A system can do damage this long after a heal, for example when the sides of a partition merge.
 const SETTLING_TIME: u64 = 2 * SECOND;
-
-/// The number of faults from which an onset gets no further suspect.
-const NAMED_MAX: usize = 3;
 
 /// An onset whose faults are not known yet.
 #[derive(Default)]
@@ -149,11 +146,37 @@ fn add_faults(plan: &Plan, faults: &[FaultReport], onset: &mut Onset, is_missed_
         chosen.extend(injected().filter(has_ended).max_by_key(|fault| fault.to));
         chosen.extend(injected().filter(|fault| fault.from.is_some_and(is_imminent)).min_by_key(|fault| fault.from));
     }
+    if is_missed_change && chosen.len() > LISTED_MAX {
+        // A node that is away is seen again only much later, so the faults of the other nodes fill the period.
+        let is_early = |fault: &FaultReport| fault.from <= Some(onset.from + REPLICATION_TIME);
+        let causes =
+            |fault: &&FaultReport| is_early(fault) && onset.node.as_ref().is_some_and(|it| affects(plan, fault, it));
+        if chosen.iter().any(causes) {
+            chosen.retain(causes);
+        }
+    }
+    if chosen.len() > LISTED_MAX {
+        let affects_node = |fault: &FaultReport| onset.node.as_ref().is_some_and(|node| affects(plan, fault, node));
+        chosen.sort_by_key(|fault| (!discards_data(plan, fault), !affects_node(fault)));
+    }
 
     onset.faults = Vec::from_iter(chosen.into_iter().map(|fault| fault.id.clone()));
     let planned = plan.faults.iter().filter(|planned| onset.faults.contains(&planned.id));
     let kinds: BTreeSet<&str> = planned.map(|planned| planned.fault.kind()).collect();
     onset.fault_kinds = kinds.into_iter().map(str::to_owned).collect();
+}
+
+/// Returns whether a fault discards data by itself, which a crash or a partition does not.
+fn discards_data(plan: &Plan, fault: &FaultReport) -> bool {
+    let Some(planned) = plan.faults.iter().find(|planned| planned.id == fault.id) else { return false };
+    !planned.fault.erased_nodes().is_empty()
+        || matches!(planned.fault.kind(), "power-cut" | "failing-disk" | "full-disk")
+}
+
+/// Returns whether a fault could keep a change from a node. A fault of the network may do so for any node.
+fn affects(plan: &Plan, fault: &FaultReport, node: &str) -> bool {
+    let is_on_links = plan.faults.iter().any(|planned| planned.id == fault.id && planned.fault.pairs().is_some());
+    is_on_links || fault.nodes.split([' ', '(', ')']).any(|name| name == node)
 }
 
 /// Adds the fault that ended just before an onset. It does not count among the kinds, which group similar failures.
@@ -162,7 +185,7 @@ fn add_healed_fault(faults: &[FaultReport], onset: &mut Onset) {
     let healed =
         faults.iter().filter(|fault| fault.from.is_some() && !fault.left_out && fault.to.is_some_and(is_recent));
     if let Some(fault) = healed.max_by_key(|fault| fault.to)
-        && onset.faults.len() < NAMED_MAX
+        && onset.faults.len() < LISTED_MAX
         && !onset.faults.contains(&fault.id)
     {
         onset.faults.insert(0, fault.id.clone());

@@ -127,7 +127,7 @@ fn of_wrong_read(run: &Run<'_>, key: &str, all: &[Access<'_>], involved: &[&Span
     let first = reads().filter(is_same).find(|read| read.span.time.start >= right.time.end).unwrap_or(wrong).span;
 
     let fate = if wrong.is_list { None } else { describe_fate(run, all, known, wrong) };
-    Some(Located { fate, ..between(key, right, first) })
+    Some(Located { fate, is_missed_change: right.f == "add", ..between(key, right, first) })
 }
 
 /// Returns the first cited read of a register that is certainly older than an earlier result. A cycle of versions also

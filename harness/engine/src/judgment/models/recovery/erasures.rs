@@ -65,8 +65,9 @@ impl<'a> Exposures<'_, 'a> {
         let mut ended = std::mem::take(&mut self.open);
         for (difference, since) in differences.ages(state) {
             let earlier = ended.remove(difference).filter(|exposure| exposure.since == since);
-            let current = differences.unexplained_until(state, difference).map(|until| {
-                let start = self.replay.start_of(difference, since, now);
+            let current = differences.unexplained_periods(state, difference).into_iter().map(|period| {
+                let until = period.end;
+                let start = self.replay.start_of(difference, since.max(period.start), now);
                 let from = start.max(self.changed).max(state.latest_return());
                 let length = until.saturating_sub(from) - self.examination.run.records.delays.lost(from..until);
                 Exposure { since, from, length, precedes_return: start <= state.latest_return() }
