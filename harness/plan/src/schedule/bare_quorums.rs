@@ -23,6 +23,7 @@ use rand::{Rng, RngExt};
 use crate::bounds::{BARE_QUORUM_ROUND_MS, BARE_QUORUM_SERVICE_MS};
 use crate::campaign::{Campaign, FAULTS_MAX, FaultSchedule};
 use crate::subject::Purpose;
+use crate::subject::standard::INTERRUPTIONS;
 use crate::targets::can_restart_one;
 use crate::{Fault, Interruption, Plan, PlannedFault, Subject};
 
@@ -178,6 +179,9 @@ impl<'a> Rounds<'a, ()> {
         moments.extend([Moment::AtDiskOperation, Moment::AtDiskOperation, Moment::DuringRecovery]);
         if !commands.is_empty() {
             moments.extend([Moment::AfterCommand, Moment::DuringCommand, Moment::WithAllNodes].repeat(2));
+        }
+        if subject.swarm.ruled_out(&subject.parameters).contains(INTERRUPTIONS) {
+            moments.retain(|moment| *moment != Moment::DuringCommand);
         }
         Rounds {
             rng: stream(plan.seed, "bare-quorums", 0),

@@ -104,7 +104,8 @@ fn an_override_pins_its_part_of_the_shape() {
     for plan in plans(SWARM, &["page=3", "clients=5", "nodes=4", "keys=1", "fault_pattern=flapping"], 6) {
         let load = plan.workload.load();
         assert_eq!((parameter(&plan, "page"), load.clients, plan.cluster.members.len(), load.keys), ("3", 5, 4, 1));
-        assert!(!has_fault(&plan, "crash"));
+        let mut crashes = plan.faults.iter().filter(|planned| planned.fault.kind() == "crash");
+        assert!(crashes.all(|crash| plan.bare_quorums.contains(&crash.id) || crash.id.ends_with("-during")));
         let varied = Vec::from_iter(plan.varied.iter().map(|setting| setting.name.as_str()));
         assert_eq!(
             varied,
@@ -167,7 +168,7 @@ fn every_shape_of_a_shipped_subject_is_valid() {
 #[test]
 fn interruptions_hit_the_changes_and_the_repeated_commands() {
     let mut interrupted = BTreeSet::new();
-    for plan in plans("nodes: 4\nsurvives: [join, retire, replace]", &["rate=1"], 10) {
+    for plan in plans("nodes: 4\nsurvives: [join, retire, replace]", &["rate=1", "bare_quorums=0"], 10) {
         let is_wanted = plan.varied.iter().any(|it| it.name == "interruptions" && it.value == "true");
         assert_eq!(plan.interruptions.len(), if is_wanted { 6 } else { 0 });
         let fault = |id: &String| plan.faults.iter().find(|planned| planned.id == *id).unwrap();
@@ -179,6 +180,9 @@ fn interruptions_hit_the_changes_and_the_repeated_commands() {
     }
     let expected = [("custom", false), ("join", true), ("replace", false), ("retire", false)];
     assert!(interrupted.is_superset(&expected.into()), "{interrupted:?}");
+
+    let plans = plans("swarm: {without: [interruptions]}", &["rate=1"], 4);
+    assert!(plans.iter().all(|plan| plan.interruptions.is_empty()) && !plans[1].bare_quorums.is_empty());
 }
 
 #[test]
