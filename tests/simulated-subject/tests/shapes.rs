@@ -2,7 +2,7 @@
 
 use hearsay_engine::exit::Outcome::AsExpected;
 use hearsay_report::CoverageTally;
-use hearsay_simulated_subject::{Bug, Case, DataLoss, Design, Run, Score, Timing};
+use hearsay_simulated_subject::{Bug, BugChoice, Case, DataLoss, Design, Run, Score, Timing};
 
 use crate::cases::{Expect, milliseconds, period_ms, run, run_standard, with_bug};
 
@@ -144,4 +144,11 @@ fn no_further_round_restarts_a_node_that_hangs() {
         faults: {between: 300ms, bare_quorums: 10, kinds: [crash: {nodes: one, for: 300ms, at_least: 0, weight: 0}]}";
     let run = run(&with_bug(Bug::HangsAtRestart, Case::default()), campaign);
     assert!(is_violation(run.expect_text("the bare quorums ended after round 1,")), "{}", run.text());
+}
+
+#[test]
+fn the_differences_within_bare_quorums_leave_recovery_known() {
+    for seed in [25, 54] {
+        run_standard(&Case::generate(seed, BugChoice::None), &[]).expect(AsExpected).expect_text("bare_quorums=22");
+    }
 }

@@ -3,6 +3,9 @@
 //! A step of a scenario, and a fault that is meant to hit a recovery, do not wait for an agreement. If such a fault
 //! stops a node, the restart may cure a difference that would have lasted forever. The run cannot tell that from a slow
 //! repair, unless the subject declares its `repair_interval` or has repaired a difference of a similar age by itself.
+//!
+//! The rounds of bare quorums do not count. They keep the replicas apart on purpose, and they precede all other faults, so
+//! they can erase only their own differences.
 
 use std::collections::BTreeMap;
 
@@ -110,7 +113,8 @@ pub(super) fn examine(examination: &Examination<'_, '_>) -> Option<String> {
 
     let may_erase = |window: &&FaultWindow| {
         let planned = plan.faults.iter().find(|planned| planned.id == window.id);
-        planned.is_some_and(|planned| may_stop_nodes(plan, &planned.fault)) && !facts.awaited.contains(&window.id)
+        let is_excused = facts.awaited.contains(&window.id) || plan.bare_quorums.contains(&window.id);
+        planned.is_some_and(|planned| may_stop_nodes(plan, &planned.fault)) && !is_excused
     };
     let mut faults = Vec::from_iter(run.case.faults.iter().filter(may_erase));
     if faults.is_empty() || plan.abilities().reports_status {
