@@ -38,6 +38,8 @@ pub enum Storage {
 pub enum DataLoss {
     /// A node restarts with an empty disk.
     Wipe,
+    /// A node restarts with an empty disk, also while another replica is stale.
+    WipeBeforeRepair,
     /// A node restarts from a backup.
     Restore,
 }
@@ -220,6 +222,7 @@ impl Design {
         ];
         let survived = [
             (self.survives == Some(DataLoss::Wipe), "wipe"),
+            (self.survives == Some(DataLoss::WipeBeforeRepair), "wipe-before-repair"),
             (self.survives == Some(DataLoss::Restore), "restore"),
             (self.outlives_node, "lasting-crash, lasting-partition"),
         ];

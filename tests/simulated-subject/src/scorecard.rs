@@ -87,10 +87,10 @@ fn faults_at(run: &Run, time: Duration) -> Vec<&FaultReport> {
     faults
 }
 
-/// Returns whether the earliest onset of the report lists a fault that has triggered the bug.
+/// Returns whether the first violation of the report lists a fault that has triggered the bug.
 fn names_trigger(run: &Run) -> bool {
     let mut triggers = run.trigger_times.iter().flat_map(|time| faults_at(run, *time));
-    let suspects = match run.report.onsets.iter().min_by_key(|onset| onset.to) {
+    let suspects = match run.report.onsets.first() {
         Some(onset) => onset.faults.clone(),
         None => Vec::from_iter(run.report.problems.iter().find_map(|problem| problem.fault.clone())),
     };

@@ -160,3 +160,23 @@ fn a_key_that_only_a_wiped_node_lacks_names_the_wipe() {
     let run = run(&with_bug(Bug::RefillSkipsOneKey, Case { design, ..Case::default() }), campaign);
     expect_faults(&run, "preload", &["wipe"]);
 }
+
+#[test]
+fn a_flapping_view_names_the_fault_of_its_first_false_suspicion() {
+    let (case, _) = storing(DataType::Membership, with_bug(Bug::ViewFlaps, Case::default()));
+    let steps =
+        "steps: [wait: 2s, partition: {target: n3, for: 10s}, wait: 1s, crash: {target: n1, for: 1s}, wait: 40s]";
+    let expect = "phases: {converge_within: 10s}\nexpect: {membership: any, recovery: holds}";
+    let run = run(&case, &format!("workload: {{membership: {{}}}}\n{steps}\n{expect}"));
+    expect_faults(&run, "recovery", &["partition"]).expect_text("n1 had already dropped a healthy peer before f2");
+}
+
+#[test]
+fn stale_preloaded_keys_name_only_the_faults_at_their_changes() {
+    let campaign = "workload: {register: {keys: 4, clients: 4, rate: 20}}\npreload: {keys: 200, changes: 100}\n\
+        phases: {warmup: 1s, faults: 30s, healed: 1s, converge_within: 5s}\nexpect: {recovery: any}\n\
+        faults: {between: 1s, kinds: [partition: {shapes: isolate-one, for: 3s}]}";
+    let run = run(&with_bug(Bug::NoAntiEntropy, Case::default()), campaign);
+    let onset = run.expect_text("The missing changes were made from").report.onset_of("preload").unwrap();
+    assert!(run.report.faults.len() > 3 && (1..=2).contains(&onset.faults.len()), "{}", run.text());
+}

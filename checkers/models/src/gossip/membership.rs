@@ -143,7 +143,8 @@ struct Measurement {
     recovering: Option<(u64, BTreeSet<Node>)>,
     heals: usize,
     recoveries: Vec<u64>,
-    false_suspicions: usize,
+    /// The time and the node of each suspicion that no fault justified.
+    false_suspicions: Vec<(u64, Node)>,
     overdue: Findings,
     /// The start of the first failure that was overdue.
     overdue_since: Option<u64>,
@@ -248,7 +249,7 @@ impl Measurement {
             if removed.contains(&Item::Number(peer.0.into())) && !lists(view, peer) {
                 let is_recent = |disturbed: &u64| disturbed + GRACE_NS >= earliest;
                 let is_justified = self.is_disturbed(pair) || self.disturbed.get(&pair).is_some_and(is_recent);
-                self.false_suspicions += usize::from(!is_justified);
+                self.false_suspicions.extend((!is_justified).then_some((time, node)));
             }
 
             let Some(unnoticed) = self.unnoticed.get_mut(&pair) else { continue };
@@ -297,8 +298,12 @@ pub fn undetected_since(verdict: &Verdict) -> Option<u64> {
     verdict.evidence.get(UNDETECTED_SINCE).map(|since_ms| *since_ms as u64 * NS_PER_MS)
 }
 
-/// Returns the verdict of `membership`, with the figures of the failure detector as evidence.
-pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
+/// Returns the times at which a node removed a peer from its view without a fault that justified it, each with that node.
+pub fn false_suspicions(setup: Setup, updates: impl Iterator<Item = Update>) -> Vec<(u64, Node)> {
+    measure(setup, updates).false_suspicions
+}
+
+fn measure(setup: Setup, updates: impl Iterator<Item = Update>) -> Measurement {
     let mut measurement = Measurement {
         state: State::new(setup),
         failed: BTreeSet::new(),
@@ -313,7 +318,7 @@ pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
         recovering: None,
         heals: 0,
         recoveries: Vec::new(),
-        false_suspicions: 0,
+        false_suspicions: Vec::new(),
         overdue: Findings::default(),
         overdue_since: None,
     };
@@ -327,7 +332,12 @@ pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
             _ => measurement.state.apply(&update),
         }
     }
+    measurement
+}
 
+/// Returns the verdict of `membership`, with the figures of the failure detector as evidence.
+pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
+    let measurement = measure(setup, updates);
     let untested = measurement.untested();
     let overdue_since = measurement.overdue_since;
     let Measurement { state, mut failures, unnoticed, heals, recoveries, false_suspicions, overdue, .. } = measurement;
@@ -357,6 +367,6 @@ pub fn check(setup: Setup, updates: impl Iterator<Item = Update>) -> Verdict {
     conclusion.count("heals", heals);
     conclusion.count("recoveries", recoveries.len());
     conclusion.durations("recover", recoveries);
-    conclusion.count("false_suspicions", false_suspicions);
+    conclusion.count("false_suspicions", false_suspicions.len());
     conclusion.verdict(MEMBERSHIP, &state)
 }

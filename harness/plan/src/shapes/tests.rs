@@ -283,3 +283,12 @@ fn bare_quorums_and_extra_faults_can_be_pinned_and_ruled_out() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn a_wipe_before_repair_is_reported_as_untested_if_no_seed_has_bare_quorums() {
+    for (keys, is_omitted) in [("", false), ("storage: memory", true), ("swarm: {without: [bare_quorums]}", true)] {
+        let plan = &plans(&format!("survives: [wipe-before-repair]\n{keys}"), &["rate=1"], 1)[0];
+        assert_eq!(plan.omissions().iter().any(|it| it.name == "`wipe-before-repair`"), is_omitted, "{keys}");
+        assert!(has_fault(plan, "wipe"));
+    }
+}

@@ -42,14 +42,19 @@ impl Store {
 
     /// Delivers the pushes that are due. A paused node gets them when it resumes.
     pub(super) fn deliver_pushes(&mut self) {
+        let mut dropped = Vec::new();
         for push in std::mem::take(&mut self.network.pushes) {
             let is_paused = self.node(push.to).process.as_ref().is_some_and(|process| process.is_paused);
             if push.due > self.now || is_paused {
                 self.network.pushes.push(push);
             } else if self.is_active(push.to) {
                 self.merge(push.to, &push.write);
+            } else {
+                dropped.push(push.write);
             }
         }
+        // A push can be the last copy of a write that its sender has lost.
+        self.note_lost_writes(&dropped);
     }
 
     /// Continues the anti-entropy of an active node. A node without data asks its peers until all have answered.

@@ -74,7 +74,8 @@ pub(super) fn locate(run: &Run<'_>, findings: &mut Findings) -> Vec<Onset> {
             onset.model.clone_from(&verdict.checker);
             onset.kind = verdict.kinds.get(position).map(|found| found.kind.clone()).unwrap_or_default();
             add_faults(plan, faults, &mut onset, is_missed_change);
-            if onset.key.is_some() && verdict.checker != CONVERGENCE {
+            // The polls can show the damage of a fault only after the next one has begun.
+            if (onset.key.is_some() && verdict.checker != CONVERGENCE) || older_difference(verdict).is_some() {
                 add_healed_fault(faults, &mut onset);
             }
             verdict.explanation.extend(fate);
@@ -113,20 +114,19 @@ fn of_verdict(run: &Run<'_>, plan: &Plan, verdict: &mut Verdict, has_rule: bool)
         MEMBERSHIP => views::locate(run, plan, verdict),
         PRELOAD => preload::locate(run, plan),
         RESTARTS => Some(at_end(run)),
-        _ if let Some(outage) = damaged_at(verdict).and_then(|time| outages::locate(run, verdict, time)) => {
-            Some(outage)
-        }
-        _ if let Some(relapse) =
-            damaged_at(verdict).and_then(|time| views::earlier_relapse(run, plan, verdict, time)) =>
-        {
-            Some(relapse)
-        }
+        _ if let Some(earlier) = before_blamed_fault(run, plan, verdict) => Some(earlier),
         _ if let Some(time) = first_match_time(verdict).or(older_difference(verdict)).or(damaged_at(verdict)) => {
             Some(Located::at(time))
         }
         _ => operations::of_counterexample(run, verdict),
     };
     Vec::from_iter(located)
+}
+
+/// Locates the damage of a failed recovery, if it is older than the fault that the verdict blames.
+fn before_blamed_fault(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Located> {
+    let damaged = damaged_at(verdict)?;
+    outages::locate(run, verdict, damaged).or_else(|| views::earlier_suspicion(run, plan, verdict, damaged))
 }
 
 /// Returns the moment of an exit, which ends its run.

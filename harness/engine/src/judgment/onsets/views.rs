@@ -38,25 +38,17 @@ pub(super) fn locate(run: &Run<'_>, plan: &Plan, verdict: &Verdict) -> Option<Lo
     Some(Located::described(Onset { node: Some(node.to_string()), from, to, ..Onset::default() }, sentence))
 }
 
-/// Locates the first view that became wrong without a fault, if that was before the fault which `recovery` blames for the
-/// wrong views at the time `damaged`.
-pub(super) fn earlier_relapse(run: &Run<'_>, plan: &Plan, verdict: &Verdict, damaged: u64) -> Option<Located> {
-    if !matches!(verdict.kinds.first()?.known()?, Kind::MissingMember | Kind::FormerMember) {
+/// Locates the first false suspicion of a node that still has some after the time `damaged`, if it preceded the fault that
+/// `recovery` blames.
+pub(super) fn earlier_suspicion(run: &Run<'_>, plan: &Plan, verdict: &Verdict, damaged: u64) -> Option<Located> {
+    if !verdict.kinds.first()?.is(Kind::MissingMember) {
         return None;
     }
     let blamed = run.case.faults.iter().filter(|fault| fault.to <= damaged).max_by_key(|fault| fault.to)?;
-    let mut state = State::new(setup(plan));
-    let mut differences = Differences::default();
-    for observation in run.records.observations.iter().take_while(|it| it.time() < blamed.from) {
-        let update = observation.for_checkers();
-        state.apply(&update);
-        differences.follow(&state, &update);
-        if differences.has_relapse() {
-            let time = observation.time();
-            let sentence =
-                format!("A view had become wrong without a fault before {}, at {}.", blamed.id, moment(time));
-            return Some(Located { sentence: Some(sentence), ..Located::at(time) });
-        }
-    }
-    None
+    let updates = run.records.observations.iter().map(Observation::for_checkers);
+    let suspicions = membership::false_suspicions(setup(plan), updates);
+    let (_, node) = suspicions.iter().find(|(time, _)| *time >= damaged)?;
+    let &(time, _) = suspicions.iter().find(|(time, other)| other == node && *time < blamed.from)?;
+    let sentence = format!("{node} had already dropped a healthy peer before {}, at {}.", blamed.id, moment(time));
+    Some(Located { sentence: Some(sentence), ..Located::at(time) })
 }

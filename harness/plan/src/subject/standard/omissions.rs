@@ -2,7 +2,7 @@
 
 use hearsay_workloads::WorkloadSpec;
 
-use super::{Needs, standard_workloads};
+use super::{BARE_QUORUMS, Needs, can_have_bare_quorums, standard_workloads};
 use crate::subject::Subject;
 use crate::subject::behavior::{Storage, Survived};
 
@@ -36,6 +36,12 @@ impl Subject {
 
         if members == 1 && self.levels.behavior.storage == Storage::Memory && !faults.contains(&"crash") {
             omit("restarts".to_owned(), "A single node with `storage: memory` would lose all data.".to_owned());
+        }
+        let has_rounds =
+            members > 2 && can_have_bare_quorums(self, workload.name()) && !self.swarm.excludes(BARE_QUORUMS);
+        if self.survives_wipe_before_repair() && !has_rounds {
+            let explanation = "This fault needs bare quorums, and therefore three nodes with disks and without roles.";
+            omit(format!("`{}`", Survived::WipeBeforeRepair.name()), explanation.to_owned());
         }
         let lacks_deletes = workload.name() == "register" && workload.load().mix.delete == 0;
         if lacks_deletes && self.deletes().is_none() && Needs::of(self, "register").sessions {
