@@ -166,7 +166,7 @@ fn a_flapping_view_names_the_fault_of_its_first_false_suspicion() {
     let (case, _) = storing(DataType::Membership, with_bug(Bug::ViewFlaps, Case::default()));
     let steps =
         "steps: [wait: 2s, partition: {target: n3, for: 10s}, wait: 1s, crash: {target: n1, for: 1s}, wait: 40s]";
-    let expect = "phases: {converge_within: 10s}\nexpect: {membership: any, recovery: holds}";
+    let expect = "phases: {converge_within: 10s}\nexpect: {membership: holds, recovery: holds}";
     let run = run(&case, &format!("workload: {{membership: {{}}}}\n{steps}\n{expect}"));
     expect_faults(&run, "recovery", &["partition"]).expect_text("n1 had already dropped a healthy peer before f2");
 }

@@ -155,16 +155,18 @@ fn the_differences_within_bare_quorums_leave_recovery_known() {
 
 #[test]
 fn the_last_round_wipes_a_node_while_another_replica_is_stale() {
-    let campaign = "workload: {register: {keys: 4, clients: 6, rate: 100, writes_per_key: 4, revisits: 50}}\n\
+    let campaign = "workload: {register: {keys: 4, clients: 6, rate: 100, writes_per_key: 4, revisits: 100}}\n\
         phases: {warmup: 1s, faults: 14s, healed: 1s}\nfaults: {between: 300ms, bare_quorums: 2, kinds: [\n  \
           partition: {shapes: isolate-one, for: 3s, weight: 0}, crash: {nodes: one, for: 300ms, at_least: 0, weight: 0},\n  \
           wipe: {for: 300ms, at_least: 0, weight: 0}]}";
+    // With a longer interval, the broken store would always fail at its first start.
+    let timing = Timing { repair_interval: milliseconds(100), ..Timing::default() };
     let caught = |loss| {
         let design = Design { survives: Some(loss), write_copies: 2, ..Design::default() };
-        let correct = |seed| Case { seed, design, ..Case::default() };
+        let correct = |seed| Case { seed, design, timing, ..Case::default() };
         run(&correct(1), campaign).expect(AsExpected);
         (1..=4).filter(|seed| is_violation(&run(&with_bug(Bug::ServesWhileJoining, correct(*seed)), campaign))).count()
     };
-    let with_wipe = caught(DataLoss::WipeBeforeRepair);
-    assert!(with_wipe >= 2 && caught(DataLoss::Wipe) == 0, "{with_wipe}");
+    let counts = [DataLoss::WipeBeforeRepair, DataLoss::Wipe].map(caught);
+    assert!(counts[0] == 4 && counts[1] <= 1, "{counts:?}");
 }
