@@ -148,6 +148,14 @@ pub(crate) fn add_standard_preload(plan: &mut Plan, campaign: &Campaign, name_or
     }
 }
 
+impl Plan {
+    /// Replaces the operations by `load_ms` of the workload, which follow the planned changes of the members.
+    pub fn generate_operations(&mut self, load_ms: u64) {
+        self.operations = generate_operations(self, &self.workload, load_ms);
+        route_operations(self);
+    }
+}
+
 /// Generates `load_ms` of a workload for the nodes and the seed of a plan.
 pub(crate) fn generate_operations(plan: &Plan, workload: &WorkloadSpec, load_ms: u64) -> Vec<PlannedOperation> {
     let nodes = (1..=u16::MAX).map(NodeId).take(plan.cluster.members.len() + usize::from(plan.spares));

@@ -66,8 +66,9 @@ impl Plan {
         for wait in self.waits.iter().filter(|wait| wait.within_ms > DURATION_MAX_MS) {
             problems.push(format!("the wait after {} is longer than an hour", wait.fault));
         }
-        if self.waits_for_events() && self.faults.iter().any(|planned| planned.fault.changes_ring()) {
-            problems.push("a plan whose members change cannot have triggers or waits".to_owned());
+        if self.waits_for_events() && !self.has_fixed_members_for_waits() {
+            let rule = "a plan with triggers or waits can change the members only of a subject, and only at its end";
+            problems.push(rule.to_owned());
         }
 
         for (planned, trigger) in self.triggered_faults() {
@@ -75,6 +76,14 @@ impl Plan {
             problems.extend(problem.map(|problem| format!("the trigger of {} is invalid: {problem}", planned.id)));
         }
         problems
+    }
+
+    /// Returns whether no fault follows a change of the members, apart from the one that interrupts it. A fault that has
+    /// waited may move to other nodes, and the clients of a subject avoid a new node until it is ready.
+    fn has_fixed_members_for_waits(&self) -> bool {
+        let mut later = self.faults.iter().skip_while(|planned| !planned.fault.changes_ring());
+        let Some(change) = later.next() else { return true };
+        self.subject.is_some() && !self.is_scenario() && later.all(|other| self.is_interruption(other, change))
     }
 
     fn trigger_problem(&self, planned: &PlannedFault, trigger: &Trigger) -> Option<String> {

@@ -17,6 +17,9 @@ use super::episode::{Action, Episode, Exposure, Route};
 /// The time between two episodes, if the system needs no time to repair itself.
 const SHORT_GAP_MS: u64 = 150;
 
+pub(super) const JOIN: &str = "join";
+const RETIRE: &str = "retire";
+
 /// One variant of an entry in the campaign's faults.
 pub(super) struct Entry {
     pub(super) kind: FaultKind,
@@ -35,6 +38,8 @@ pub(super) struct Allowed {
     /// The actions that the campaign allows but this machine cannot inject.
     pub(super) unavailable: Vec<Action>,
     entries: Vec<Entry>,
+    /// The names of the changes of the members that an episode may interrupt.
+    changes: Vec<&'static str>,
     overlaps: bool,
     between_ms: u64,
 }
@@ -71,10 +76,21 @@ impl Allowed {
         }
         entries.retain(|entry| entry.variant != Variant::Partition(PartitionShape::Clients));
 
+        // A zone or a role may need a certain node, and a change must leave two other members.
+        let may_interrupt = subject.is_some_and(Subject::allows_interruptions) && campaign.zones.is_empty();
+        let has_roles = subject.is_some_and(|subject| !subject.roles.is_empty());
+        let mut changes = Vec::new();
+        for (name, nodes_min) in [(JOIN, 2), (RETIRE, 3)] {
+            if may_interrupt && !has_roles && nodes.len() >= nodes_min && entries.iter().any(|it| it.name == name) {
+                changes.push(name);
+            }
+        }
+
         let schedule = campaign.faults.as_ref();
         Allowed {
             has_leader: nodes.len() > 1 && subject.is_some_and(Subject::can_name_leader),
-            has_roles: subject.is_some_and(|subject| !subject.roles.is_empty()),
+            has_roles,
+            changes,
             overlaps: schedule.is_some_and(|schedule| schedule.at_once > 1),
             between_ms: schedule.map_or(0, |schedule| schedule.between.min_ms),
             nodes,
@@ -94,7 +110,8 @@ impl Allowed {
             true => Route::During(name.to_owned()),
             false => Route::After(name.to_owned()),
         };
-        self.provoking_faults().into_iter().map(route).collect()
+        let changes = self.changes.iter().map(|name| Route::Change((*name).to_owned()));
+        self.provoking_faults().into_iter().map(route).chain(changes).collect()
     }
 
     /// Returns the names of the faults that provide a route.
@@ -111,12 +128,19 @@ impl Allowed {
     pub(super) fn unused_faults(&self) -> BTreeSet<&str> {
         let mut used = self.provoking_faults();
         used.extend(Action::ALL.map(Action::name));
+        used.extend(&self.changes);
         self.entries.iter().map(|entry| entry.name.as_str()).filter(|name| !used.contains(name)).collect()
     }
 
     /// Returns the entry that allows the fault `name` on a node.
     pub(super) fn entry(&self, name: &str, node: NodeId) -> Option<&Entry> {
         self.named(name).find(|entry| entry.targets.contains(&node))
+    }
+
+    /// Returns the shortest time that the campaign gives a change of the members.
+    pub(super) fn change_ms(&self, name: &str) -> u64 {
+        let entries = self.entries.iter().filter(|entry| entry.name == name);
+        entries.map(|entry| entry.kind.duration.min_ms).min().expect("the episode is permitted")
     }
 
     fn named<'a>(&'a self, name: &str) -> impl Iterator<Item = &'a Entry> {
@@ -132,7 +156,7 @@ impl Allowed {
         };
 
         nodes.retain(|&node| match &episode.route {
-            Route::Steady | Route::Aftermath(_) => true,
+            Route::Steady | Route::Aftermath(_) | Route::Change(_) => true,
             Route::After(name) | Route::During(name) => allows(name, node),
             _ => allows(Action::Crash.name(), node),
         });
@@ -188,9 +212,14 @@ impl Allowed {
             Route::RestartAll => count > 1 && self.down_max() == count,
             Route::Failover => self.has_leader && targets == count,
             Route::CatchUp(_) => count > 1,
+            Route::Change(name) => self.changes.contains(&name.as_str()),
             Route::Aftermath(earlier) => self.permits(earlier),
         };
         let Some(action) = episode.action else { return has_route && targets > 0 };
+        if episode.changes_members() {
+            // The node that retires cannot be the target as well.
+            return has_route && episode.on_peer && episode.exposure == Exposure::None && targets > 1;
+        }
 
         let has_exposure = match episode.exposure {
             Exposure::None => true,

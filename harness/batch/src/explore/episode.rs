@@ -99,6 +99,8 @@ pub(super) enum Route {
     After(String),
     /// The maintenance or repair command of this name runs.
     During(String),
+    /// A node joins or retires, as the campaign's fault of this name specifies. The sites are on the other members.
+    Change(String),
     /// A node restarts after the fault of this episode.
     Aftermath(Box<Episode>),
 }
@@ -113,6 +115,7 @@ impl fmt::Display for Route {
             Route::CatchUp(_) => f.write_str("the return of a lagging node"),
             Route::After(name) => write!(f, "the recovery from `{name}`"),
             Route::During(name) => write!(f, "the command `{name}`"),
+            Route::Change(name) => write!(f, "a `{name}`"),
             Route::Aftermath(earlier) => write!(f, "the recovery from {earlier}"),
         }
     }
@@ -169,6 +172,10 @@ impl Episode {
     /// Returns this episode, followed by repetitions with other seeds.
     pub(super) fn repeated(&self, count: u64) -> Vec<Episode> {
         (0..count).map(|index| Episode { seed: self.seed.wrapping_add(index), ..self.clone() }).collect()
+    }
+
+    pub(super) fn changes_members(&self) -> bool {
+        matches!(self.route, Route::Change(_))
     }
 
     /// Returns the route with which the episode begins.

@@ -56,6 +56,8 @@ pub(super) fn played(script: &Script, report: &RunReport, facts: &Facts) -> Vec<
         let Some(from_ms) = from_ms.or(is_unfired.then_some(until_ms)) else { continue };
 
         let fault_ms = main.and_then(|main| Some(main.from? / NS_PER_MS..main.to? / NS_PER_MS));
+        let change = script.plan.faults[scene.main].fault.ring_change();
+        let changed = change.and_then(|change| change.joining_node().or(change.leaving_node()));
         all.push(Played {
             episode: scene.episode.clone(),
             time_ms: from_ms..until_ms,
@@ -64,7 +66,8 @@ pub(super) fn played(script: &Script, report: &RunReport, facts: &Facts) -> Vec<
             node: main
                 .and_then(|main| facts.targets.get(&main.id))
                 .filter(|nodes| nodes.len() == 1)
-                .map(|nodes| nodes[0]),
+                .map(|nodes| nodes[0])
+                .or(changed),
             is_unfired,
             is_complete: faults.clone().all(|fault| fault.is_some_and(|fault| fault.bit || is_interrupted(fault))),
         });

@@ -65,6 +65,7 @@ fn location(episode: &Episode) -> String {
     let situation = match episode.route {
         Route::Steady => "",
         Route::During(_) => " during maintenance",
+        Route::Change(_) => " during a change of the members",
         _ => " during recovery",
     };
     format!("a fault at `{}`{situation}", stem.display())

@@ -68,7 +68,7 @@ impl Sites {
 
         let time_ms = match route {
             Route::Failover => played.fault_ms.clone(),
-            Route::During(_) => played.fault_ms.start..recovery_ms(played).end,
+            Route::During(_) | Route::Change(_) => played.fault_ms.start..recovery_ms(played).end,
             _ => recovery_ms(played),
         };
         if *route == Route::Failover {
@@ -79,7 +79,8 @@ impl Sites {
         for (event, bursts) in sightings.iter() {
             let period_ms = self.find(event, true).map(|index| self.period_ms(&self.all[index]));
             let is_disturbed = |node| played.node.is_none_or(|disturbed| disturbed == node);
-            let own = if *route == Route::Failover { None } else { Observation::of(bursts, &time_ms, is_disturbed) };
+            let has_own_sites = !matches!(route, Route::Failover | Route::Change(_));
+            let own = if has_own_sites { Observation::of(bursts, &time_ms, is_disturbed) } else { None };
 
             match (own, Observation::of(bursts, &time_ms, |node| !is_disturbed(node))) {
                 (Some(seen), _) if period_ms.is_none_or(|period_ms| 2 * (seen.delay_ms + LEAD_MS) < period_ms) => {

@@ -17,10 +17,10 @@ use hearsay_faults::{Endpoint, Fault, PartitionShape, Step, Target, Trigger};
 use hearsay_plan::campaign::Campaign;
 use hearsay_plan::{Interruption, Plan, PlannedFault, Wait, make_plan};
 use hearsay_workloads::{Expectation, OPERATIONS_MAX, RECOVERY, RESTARTS, stream};
-use rand::seq::SliceRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, RngExt};
 
-use super::allowed::Allowed;
+use super::allowed::{Allowed, JOIN};
 use super::episode::{Action, Episode, Exposure, Route};
 
 /// The time for which a killed node stays down.
@@ -79,8 +79,11 @@ impl Script {
         }
 
         let warmup_ms = warmup_ms.max(campaign.phases.warmup_ms);
-        let mut writer = Writer { allowed, now_ms: warmup_ms, faults: Vec::new() };
-        let scenes = episodes.iter().map(|episode| writer.scene(episode)).collect();
+        let mut writer = Writer { allowed, now_ms: warmup_ms, faults: Vec::new(), spare: None };
+        // The other episodes rely on the initial members, so a run can only end with a change of them.
+        let (changes, others): (Vec<_>, Vec<_>) = episodes.iter().partition(|episode| episode.changes_members());
+        let change = changes.choose(&mut stream(seed, "episode-change", 0)).copied();
+        let scenes = others.into_iter().chain(change).map(|episode| writer.scene(episode)).collect();
         let waiting_ms: u64 = writer.faults.iter().map(Draft::allowance_ms).sum();
         let faults_ms = if episodes.is_empty() { 0 } else { writer.now_ms - warmup_ms + waiting_ms + ALLOWANCE_MS.1 };
 
@@ -96,10 +99,14 @@ impl Script {
         let mut plan = make_plan(&campaign, seed);
         plan.phases = phases;
         plan.record_events = true;
-        plan.operations.retain(|operation| operation.at_ms < phases.load_ms());
+        plan.spares = writer.spare.is_some().into();
         for draft in writer.faults {
             draft.add_to(&mut plan);
         }
+        if change.is_some() {
+            plan.generate_operations(campaign.phases.load_ms());
+        }
+        plan.operations.retain(|operation| operation.at_ms < phases.load_ms());
         if plan.workload.command().is_some() {
             for wait in &mut plan.waits {
                 wait.within_ms = DRIVER_PROGRESS_MS;
@@ -116,7 +123,7 @@ struct Draft {
     at_leader: bool,
     trigger: Option<Trigger>,
     waits: Vec<Step>,
-    /// Whether the fault is injected while the command of the previous fault runs.
+    /// Whether the fault is injected while the previous fault runs its command or changes the members.
     is_interruption: bool,
 }
 
@@ -156,6 +163,8 @@ struct Writer<'a> {
     allowed: &'a Allowed,
     now_ms: u64,
     faults: Vec<Draft>,
+    /// The node that joins.
+    spare: Option<NodeId>,
 }
 
 impl Writer<'_> {
@@ -246,6 +255,12 @@ impl Writer<'_> {
                 self.add(command, DOWN_MS.max(*duration_ms.start()));
                 self.now_ms += 1;
             }
+            Route::Change(name) => {
+                self.spare = (name == JOIN).then_some(NodeId(self.allowed.nodes.len() as u16 + 1));
+                let change = self.spare.map_or(Fault::Retire { node: disturbed }, |node| Fault::Join { node });
+                self.add(change, self.allowed.change_ms(name));
+                self.now_ms += 1;
+            }
             Route::Aftermath(earlier) => self.strike(earlier, cast, rng),
         }
         let Some(action) = episode.action else { return };
@@ -254,6 +269,7 @@ impl Writer<'_> {
         watched.retain(|node| match episode.route {
             _ if episode.aim.as_ref().is_some_and(|aim| aim.watches_one_node) => *node == cast.target,
             Route::Steady | Route::RestartAll | Route::Failover => !cast.lagging.contains(node),
+            Route::Change(_) if self.spare.is_some() => true,
             _ => (*node != disturbed) == episode.on_peer,
         });
 
@@ -270,7 +286,7 @@ impl Writer<'_> {
         let trigger = episode.aim.clone().map(|aim| Trigger::new(aim.event, watched, aim.occurrence, aim.within_ms));
         let draft = self.add(fault, duration_ms);
         draft.trigger = trigger;
-        draft.is_interruption = matches!(episode.route, Route::During(_));
+        draft.is_interruption = matches!(episode.route, Route::During(_) | Route::Change(_));
         self.now_ms += duration_ms;
     }
 
@@ -322,7 +338,7 @@ impl Writer<'_> {
     /// Returns a crash of the nodes, or a partition between them and all others.
     fn outage(&self, action: Action, nodes: &[NodeId]) -> Fault {
         let (inside, outside): (Vec<NodeId>, Vec<NodeId>) =
-            self.allowed.nodes.iter().partition(|it| nodes.contains(it));
+            self.allowed.nodes.iter().chain(&self.spare).partition(|it| nodes.contains(it));
         if action == Action::Crash {
             return Fault::Crash { nodes: inside };
         }

@@ -111,6 +111,32 @@ fn a_fault_interrupts_a_maintenance_command() {
 }
 
 #[test]
+fn a_run_ends_with_one_change_of_the_members_and_interrupts_it_on_another_node() {
+    let kinds = "kinds: [join: {for: 2s}, retire: {for: 2s}, partition: {shapes: isolate-one, for: 1s}, ";
+    let campaign = campaign(3, &format!("spares: 1, {}", EVERYTHING.replace("kinds: [", kinds)));
+    let allowed = Allowed::of(&campaign);
+    assert!(allowed.unused_faults().is_empty());
+
+    let mut kinds = BTreeSet::new();
+    for (episode, _) in all_plans(&campaign).into_iter().filter(|(it, _)| it.changes_members() && it.action.is_some()) {
+        let episodes = [episode.clone(), crash_at("wal"), episode.clone()];
+        let plan = Script::new(&campaign, &allowed, &episodes, 0, 1).plan;
+        assert_eq!(plan.validate(), [""; 0], "{episode}");
+        let [.., change, fault] = &plan.faults[..] else { panic!("{episode}") };
+        let changes = plan.faults.iter().filter(|planned| planned.fault.changes_ring()).count();
+        assert!(plan.is_interruption(fault, change) && changes == 1, "{episode}");
+
+        let change = change.fault.ring_change().unwrap();
+        let changed = change.joining_node().or(change.leaving_node()).unwrap();
+        assert!(!plan.triggers[&fault.id].nodes.contains(&changed) && !fault.fault.processes().contains(&changed));
+        let mut last_operations = plan.operations.iter().filter(|it| it.at_ms > fault.until_ms() + 2_000);
+        assert_eq!(last_operations.any(|it| it.node == changed), plan.spares == 1, "{episode}");
+        kinds.insert((plan.spares, episode.action));
+    }
+    assert_eq!(kinds.len(), 2 * 6);
+}
+
+#[test]
 fn faults_stay_on_their_targets() {
     for (episode, plan) in all_plans(&campaign(3, "kinds: [crash: {nodes: all, target: [n1, n2], for: 1s}]")) {
         let watched = plan.triggers.values().flat_map(|trigger| trigger.nodes.clone());

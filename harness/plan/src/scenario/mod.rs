@@ -14,7 +14,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use hearsay_workloads::Action;
 
-use crate::make::{generate_operations, route_operations};
 use crate::script::{
     Condition, FAULT_STEP_MS, PRELOAD_CLIENT, Task, ends_at_once, nominal_ms, starts_workload, unused_configuration,
 };
@@ -100,8 +99,7 @@ impl Plan {
 
         self.operations.clear();
         if self.runs_workload() {
-            self.operations = generate_operations(self, &self.workload, self.phases.load_ms());
-            route_operations(self);
+            self.generate_operations(self.phases.load_ms());
         }
     }
 

@@ -23,7 +23,6 @@ use rand::{Rng, RngExt};
 use crate::bounds::{BARE_QUORUM_ROUND_MS, BARE_QUORUM_SERVICE_MS};
 use crate::campaign::{Campaign, FAULTS_MAX, FaultSchedule};
 use crate::subject::Purpose;
-use crate::subject::standard::INTERRUPTIONS;
 use crate::targets::can_restart_one;
 use crate::{Fault, Interruption, Plan, PlannedFault, Subject};
 
@@ -180,7 +179,7 @@ impl<'a> Rounds<'a, ()> {
         if !commands.is_empty() {
             moments.extend([Moment::AfterCommand, Moment::DuringCommand, Moment::WithAllNodes].repeat(2));
         }
-        if subject.swarm.ruled_out(&subject.parameters).contains(INTERRUPTIONS) {
+        if !subject.allows_interruptions() {
             moments.retain(|moment| *moment != Moment::DuringCommand);
         }
         Rounds {

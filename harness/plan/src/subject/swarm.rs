@@ -96,6 +96,11 @@ impl SubjectSwarm {
 }
 
 impl Subject {
+    /// Returns whether a fault may interrupt a command or a change of the members, with the current parameters.
+    pub fn allows_interruptions(&self) -> bool {
+        !self.swarm.ruled_out(&self.parameters).contains(INTERRUPTIONS)
+    }
+
     /// Returns one message for each problem in `swarm`.
     pub(super) fn swarm_problems(&self) -> Vec<String> {
         let swarm = &self.swarm;

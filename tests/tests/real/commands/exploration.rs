@@ -136,3 +136,47 @@ fn a_round_of_bare_quorums_crashes_a_node_in_the_middle_of_its_recovery() {
     place.file("start.sh", &START.replace("echo 1 > $2/epoch", "echo 1 > $2/new; mv $2/new $2/epoch"));
     run().expect_code(0);
 }
+
+/// Rewrites its list of the members in place when another node announces itself, and cannot start if that list is empty.
+const MEMBER: &str = r#"
+import os, runpy, socket, sys, threading
+address, data, *members = sys.argv[1:]
+path = data + "/members"
+if os.path.exists(path) and not os.path.getsize(path):
+    sys.exit("fatal: the list of members is empty")
+def listen(server):
+    while True:
+        server.accept()[0].close()
+        with open(path, "w") as file:
+            file.write("more")
+threading.Thread(target=listen, args=[socket.create_server((address, 7001))], daemon=True).start()
+for member in ",".join(members).split(","):
+    if member not in ("", address):
+        socket.socket().connect_ex((member, 7001))
+runpy.run_path("node.py")
+"#;
+
+#[test]
+fn the_search_crashes_a_member_while_another_node_joins() {
+    require!(python, fuse);
+    reserve(Load::Medium);
+
+    let place = examples();
+    place.file("member.py", MEMBER);
+    place.file(
+        "subject.yaml",
+        "subject: db\nnodes: 2\nstart: [python3, -S, member.py, '{address}', '{data}']\n\
+         rejoin: {start: [python3, -S, member.py, '{address}', '{data}', '{addresses}']}\n\
+         ready: {tcp: '{address}:7000'}\nclient: {program: [python3, client.py]}\n",
+    );
+    place.file(
+        "campaign.yaml",
+        "campaign: joins\nsubject: subject.yaml\nworkload: {register: {keys: 2, clients: 2, rate: 40}}\n\
+         phases: {warmup: 1s, faults: 12s, healed: 1s}\nexpect: {linearizable: any}\n\
+         faults: {between: 200ms, spares: 1, kinds: [crash: {nodes: one, for: 100ms}, join: {for: 1s}]}\n",
+    );
+    place
+        .run(&["explore", "campaign.yaml", "--for", "5m", "--stop-after", "1", "--seed", "1"])
+        .expect_code(1)
+        .expect_output("the write of `members` during a `join`");
+}

@@ -85,6 +85,10 @@ impl Nemesis<'_> {
 
             if !self.take_planned_step(upcoming).await? {
                 self.skip_all(&upcoming[1..], &Obstacle::NoProgress)?;
+                let is_change = |it: &PlannedStep| it.step == FaultStep::Inject && self.fault(it.index).changes_ring();
+                if upcoming[1..].iter().any(is_change) {
+                    return Ok(ScheduleEnd::Abandoned);
+                }
                 break;
             }
             // A trigger aims at the recovery, and a paced plan has its own waits.
