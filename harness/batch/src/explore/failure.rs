@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::path::Path;
 
 use hearsay_analysis::shrink::{Anomaly, witness_with_records};
-use hearsay_checkers::{Judgement, Verdict};
+use hearsay_checkers::{Judgement, Reason, Verdict};
 use hearsay_core::NodeId;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::{Exit, Facts};
@@ -186,11 +186,17 @@ pub(super) fn failures(script: &Script, report: &RunReport, facts: &Facts, playe
         return vec![failure(Symptom::Undecided, Outcome::Unknown, effect, outage.description, &times_ms)];
     }
 
-    let mut verdicts = unexpected().map(|it| format!("{}: {}", it.verdict.checker, it.verdict.explanation.join("\n")));
+    let undecided = unexpected().filter(|judged| !lacks_opportunity(&judged.verdict));
+    let mut verdicts = undecided.map(|it| format!("{}: {}", it.verdict.checker, it.verdict.explanation.join("\n")));
     let reason = problem.map(|problem| problem.message.clone()).or_else(|| verdicts.next());
     let reason = reason.or_else(|| report.unavailable.failure());
     let effect = "the run has no verdict".to_owned();
     Vec::from_iter(reason.map(|reason| failure(Symptom::Undecided, Outcome::Unknown, effect, reason, &[])))
+}
+
+/// Returns whether a run gave a model no opportunity to fail. A few episodes often do not, so only the entire search must.
+pub(super) fn lacks_opportunity(verdict: &Verdict) -> bool {
+    matches!(verdict.reason(), Some(Reason::NothingToJudge | Reason::TooLittle))
 }
 
 fn describe_exit(script: &Script, report: &RunReport, facts: &Facts, exit: &Exit) -> String {

@@ -19,7 +19,7 @@ use super::allowed::Allowed;
 use super::choice::{Chooser, Pair};
 use super::diagnosis::Diagnosis;
 use super::episode::{Action, Episode, Route};
-use super::failure::{Failure, Played, Symptom};
+use super::failure::{Failure, Played, Symptom, lacks_opportunity};
 use super::findings::Findings;
 use super::script::Script;
 use super::state::{SavedFinding, State};
@@ -138,6 +138,8 @@ pub(super) struct Counts {
     pub(super) runs: BTreeMap<Outcome, u64>,
     /// The number of runs in which each model held, or `None` if it was ever violated.
     pub(super) models: BTreeMap<String, Option<u64>>,
+    /// The latest explanation of each required model that a run gave no opportunity to fail.
+    pub(super) untested: BTreeMap<String, String>,
     /// The number of faults that were injected at a site and had a result.
     pub(super) tries: u64,
     /// The number of earlier findings that were dropped.
@@ -309,6 +311,9 @@ impl Search {
                     Judgement::Holds => *held = held.map(|runs| runs + 1),
                     Judgement::Violated => *held = None,
                     Judgement::Unknown => {}
+                }
+                if judged.outcome != Outcome::AsExpected && lacks_opportunity(&judged.verdict) {
+                    self.counts.untested.insert(judged.verdict.checker.clone(), judged.verdict.explanation.join(" "));
                 }
             }
         }

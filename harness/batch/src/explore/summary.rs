@@ -201,6 +201,9 @@ impl Search {
             summary.add_problem("no site was tried", Outcome::Unknown, &format!("the search tried no site; {help}"));
         }
 
+        for (model, explanation) in self.counts.untested.iter().filter(|(it, _)| self.counts.models[*it] == Some(0)) {
+            summary.add_problem("untested model", Outcome::Unknown, &format!("No run tested `{model}`. {explanation}"));
+        }
         if self.state.failures.iter().any(|saved| !saved.has_passed) {
             let message = "a finding of the previous search could not be checked again, so the next search repeats it";
             summary.add_problem("an earlier finding was not checked", Outcome::Unknown, message);

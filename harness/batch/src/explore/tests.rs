@@ -4,20 +4,22 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
+use hearsay_checkers::{Judgement, Reason, Verdict};
 use hearsay_core::NodeId;
 use hearsay_engine::exit::Outcome;
 use hearsay_engine::facts::Facts;
-use hearsay_engine::report::FaultReport;
+use hearsay_engine::report::{FaultReport, JudgedVerdict};
 use hearsay_engine::sightings::Sightings;
 use hearsay_engine::{Request, RunOutcome, RunRecord, judge};
 use hearsay_faults::{ActiveFaults, Event, FileOperation, Operation};
 use hearsay_plan::campaign::Campaign;
 use hearsay_plan::{Plan, campaign, make_plan};
+use hearsay_workloads::Expectation;
 
 use super::allowed::Allowed;
 use super::diagnosis::{Diagnosis, Replay};
 use super::episode::{Action, Aim, Episode, Exposure, Route};
-use super::failure::{Failure, Played, StoredRun, Symptom, played, suspects};
+use super::failure::{Failure, Played, StoredRun, Symptom, failures, played, suspects};
 use super::script::Script;
 use super::search::{Options, Ran, Search};
 use crate::{BatchError, Shard};
@@ -371,6 +373,28 @@ fn a_search_passes_only_if_it_tried_a_site_and_has_no_finding() {
     next.counts.tries = 1;
     assert_eq!(outcome(&next, false), Outcome::Unknown, "the finding has not been checked again");
     assert_eq!(next.next_trial(1).episodes, [crash_at("index")]);
+}
+
+#[test]
+fn only_the_entire_search_must_give_a_model_an_opportunity_to_fail() {
+    let store = tempfile::tempdir().unwrap();
+    let mut search = surveyed(store.path(), None);
+    search.counts.tries = 1;
+    let script = Script::new(&search.campaign, &search.allowed, &[], 0, 1);
+    let untested = Verdict::new("convergence").unknown(Reason::NothingToJudge, "No key needed a repair.");
+    let held = Verdict::new("convergence").because(Judgement::Holds, "The replicas agreed.");
+
+    for (verdict, outcome) in [(untested, Outcome::Unknown), (held, Outcome::AsExpected)] {
+        let mut report = judge(Some(&script.plan), RunRecord::default(), Request::default());
+        report.problems.clear();
+        report.outcome = outcome;
+        report.verdicts = vec![JudgedVerdict { expectation: Expectation::Holds, outcome, verdict }];
+        let failures = failures(&script, &report, &Facts::default(), &[]);
+        assert!(failures.is_empty(), "{failures:?}");
+
+        search.count(&Ran { report, sightings: Sightings::default(), played: Vec::new(), failures });
+        assert_eq!(search.final_summary(Duration::ZERO, false).outcome, outcome);
+    }
 }
 
 /// Runs a search in which only the recheck with the number `failing` fails. Returns its outcome and
