@@ -52,7 +52,7 @@ use waits::{LIMIT_HELP, Waits};
 
 const ABANDONED: &str =
     "the run ended early, because the next change of the members could have destroyed the last copy of data";
-const INCOMPLETE: &str = "the run has no final reads, because the scenario did not reach a change of the members";
+const INCOMPLETE: &str = "the run has no final reads, because it did not reach a change of the members";
 
 /// The injection or the heal of the fault at `index`.
 #[derive(Clone, Copy)]
@@ -78,7 +78,7 @@ pub(super) enum ScheduleEnd {
     Interrupted,
     /// A change of the members was unsafe, so the cluster will not have its planned members.
     Abandoned,
-    /// A step missed its effect before a change of the members.
+    /// A step missed its effect, or the cluster made no progress, before a change of the members.
     Incomplete,
     /// The cluster did not meet these requirements after the last heal.
     NotRecovered(String),

@@ -87,7 +87,7 @@ impl Nemesis<'_> {
                 self.skip_all(&upcoming[1..], &Obstacle::NoProgress)?;
                 let is_change = |it: &PlannedStep| it.step == FaultStep::Inject && self.fault(it.index).changes_ring();
                 if upcoming[1..].iter().any(is_change) {
-                    return Ok(ScheduleEnd::Abandoned);
+                    return Ok(ScheduleEnd::Incomplete);
                 }
                 break;
             }

@@ -40,7 +40,7 @@ impl Subject {
         let has_rounds =
             members > 2 && can_have_bare_quorums(self, workload.name()) && !self.swarm.excludes(BARE_QUORUMS);
         if self.survives_wipe_before_repair() && !has_rounds {
-            let explanation = "This fault needs bare quorums, and therefore three nodes with disks and without roles.";
+            let explanation = "This fault needs bare quorums, which this subject rules out or cannot have.";
             omit(format!("`{}`", Survived::WipeBeforeRepair.name()), explanation.to_owned());
         }
         let lacks_deletes = workload.name() == "register" && workload.load().mix.delete == 0;
