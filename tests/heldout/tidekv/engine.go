@@ -197,10 +197,11 @@ func (e *engine) admitLocked(m *mutation) ([]Record, error) {
 		if !r.Version.newerThan(stored) {
 			continue
 		}
-		if stored.Kind == kindAbsent && r.Version.Kind == kindValue &&
+		if stored.Kind != kindValue && r.Version.Kind == kindValue &&
 			r.Version.Timestamp <= e.horizon {
 			// A purged tombstone may have covered this value. If none did, anti-entropy
-			// brings the value from another replica.
+			// brings the value from another replica. An older stored tombstone proves nothing,
+			// because it may also have arrived after the purge.
 			if m.origin == fromCoordinator {
 				return nil, errTooOld
 			}
