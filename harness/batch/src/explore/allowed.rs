@@ -27,8 +27,8 @@ pub(super) struct Entry {
     name: String,
     targets: Vec<NodeId>,
     sample: Fault,
-    /// Whether the entry is a maintenance or repair command.
-    is_command: bool,
+    /// Whether the entry is a maintenance or repair command that a fault may interrupt.
+    is_interruptible: bool,
 }
 
 pub(super) struct Allowed {
@@ -48,6 +48,7 @@ impl Allowed {
     pub(super) fn of(campaign: &Campaign) -> Allowed {
         let nodes = campaign.cluster.members.clone();
         let subject = campaign.subject.as_ref();
+        let may_interrupt = subject.is_some_and(Subject::allows_interruptions);
         let mut entries = Vec::new();
         for kind in campaign.faults.iter().flat_map(|schedule| &schedule.kinds) {
             // A crash is a power cut in which all unsynced data happens to survive.
@@ -69,19 +70,19 @@ impl Allowed {
                         _ => sample.custom_name().unwrap_or(sample.kind()).to_owned(),
                     };
                     let purpose = subject.zip(sample.custom_name()).map(|(subject, name)| subject.purpose_of(name));
-                    let is_command = purpose.is_some_and(|purpose| purpose != Purpose::Fault);
-                    entries.push(Entry { kind: kind.clone(), variant, name, targets, sample, is_command });
+                    let is_interruptible = may_interrupt && purpose.is_some_and(|purpose| purpose != Purpose::Fault);
+                    entries.push(Entry { kind: kind.clone(), variant, name, targets, sample, is_interruptible });
                 }
             }
         }
         entries.retain(|entry| entry.variant != Variant::Partition(PartitionShape::Clients));
 
         // A zone or a role may need a certain node, and a change must leave two other members.
-        let may_interrupt = subject.is_some_and(Subject::allows_interruptions) && campaign.zones.is_empty();
         let has_roles = subject.is_some_and(|subject| !subject.roles.is_empty());
+        let may_change = may_interrupt && !has_roles && campaign.zones.is_empty();
         let mut changes = Vec::new();
         for (name, nodes_min) in [(JOIN, 2), (RETIRE, 3)] {
-            if may_interrupt && !has_roles && nodes.len() >= nodes_min && entries.iter().any(|it| it.name == name) {
+            if may_change && nodes.len() >= nodes_min && entries.iter().any(|it| it.name == name) {
                 changes.push(name);
             }
         }
@@ -106,7 +107,7 @@ impl Allowed {
 
     /// Returns the routes that the campaign's own faults and commands provide.
     pub(super) fn routes(&self) -> Vec<Route> {
-        let route = |name: &str| match self.named(name).any(|entry| entry.is_command) {
+        let route = |name: &str| match self.named(name).any(|entry| entry.is_interruptible) {
             true => Route::During(name.to_owned()),
             false => Route::After(name.to_owned()),
         };

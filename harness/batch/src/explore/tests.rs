@@ -113,6 +113,16 @@ fn a_fault_interrupts_a_maintenance_command() {
 }
 
 #[test]
+fn a_subject_that_rules_out_interruptions_gets_faults_only_after_its_commands() {
+    let mut campaign =
+        campaign_of("cassandra", 3, &EVERYTHING.replace("kinds: [", "kinds: [custom: {name: compact, for: 1s}, "));
+    campaign.subject.as_mut().unwrap().swarm.without.push("interruptions".to_owned());
+
+    assert!(Allowed::of(&campaign).routes().contains(&Route::After("compact".to_owned())));
+    assert!(all_plans(&campaign).iter().all(|(_, plan)| plan.interruptions.is_empty()));
+}
+
+#[test]
 fn a_run_ends_with_one_change_of_the_members_and_interrupts_it_on_another_node() {
     let kinds = "kinds: [join: {for: 2s}, retire: {for: 2s}, partition: {shapes: isolate-one, for: 1s}, ";
     let campaign = campaign(3, &format!("spares: 1, {}", EVERYTHING.replace("kinds: [", kinds)));
