@@ -1,12 +1,11 @@
 //! Checks whether a subject's programs are installed, and reads their version.
 
-use std::os::unix::fs::PermissionsExt;
 use std::process::Stdio;
 
 use hearsay_plan::Subject;
 use hearsay_plan::subject::Secret;
 
-use crate::node_command::{command, search_path};
+use crate::node_command::{command, find_program, search_path};
 
 /// Returns an error message with a suggested fix if the subject needs a missing program or client.
 pub fn missing(subject: &Subject) -> Option<String> {
@@ -59,13 +58,7 @@ fn unmet(subject: &Subject, requirement: &[String]) -> Option<String> {
 }
 
 pub(crate) fn is_installed(subject: &Subject, program: &str) -> bool {
-    let is_executable = |path: &std::path::Path| {
-        path.metadata().is_ok_and(|found| found.is_file() && found.permissions().mode() & 0o111 != 0)
-    };
-    if program.contains('/') {
-        return is_executable(&subject.folder.join(program));
-    }
-    std::env::split_paths(&search_path()).any(|folder| is_executable(&folder.join(program)))
+    find_program(subject, program, &search_path()).is_some()
 }
 
 /// Returns the first line of output of the subject's `version` command, if there is any.

@@ -1,7 +1,8 @@
 //! Builds the process commands for a subject's nodes and helper programs.
 
-use std::ffi::OsString;
-use std::path::Path;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use hearsay_plan::Subject;
@@ -17,16 +18,30 @@ const INFORMATIONAL: [&str; 8] = ["--help", "-help", "-h", "help", "--version", 
 
 /// Builds a command that runs in the subject's working directory.
 pub(crate) fn command(subject: &Subject, argv: &[String]) -> Command {
-    let mut command = Command::new(&argv[0]);
+    command_with_path(subject, argv, &search_path())
+}
+
+fn command_with_path(subject: &Subject, argv: &[String], path: &OsStr) -> Command {
+    // The standard library forks if it must search another `PATH` than that of this process. A fork takes long and
+    // stops the clients, because this process holds the nodes' disks in memory.
+    let found = if argv[0].contains('/') { None } else { find_program(subject, &argv[0], path) };
+    let mut command = Command::new(found.unwrap_or_else(|| PathBuf::from(&argv[0])));
+    command.arg0(&argv[0]);
     for name in hidden_variables(subject) {
         command.env_remove(name);
     }
     // The marker would make a `hearsay` command believe that it is a stage of this run.
-    command.args(&argv[1..]).env("PATH", search_path()).env_remove(hearsay_sandbox::enter::MARKER);
+    command.args(&argv[1..]).env("PATH", path).env_remove(hearsay_sandbox::enter::MARKER);
     if !subject.folder.as_os_str().is_empty() {
         command.current_dir(&subject.folder);
     }
     command
+}
+
+/// Returns the executable file that a name selects in the subject's working directory, if `PATH` has the value `path`.
+pub(crate) fn find_program(subject: &Subject, name: &str, path: &OsStr) -> Option<PathBuf> {
+    let directory = std::path::absolute(subject.folder.join(".")).ok()?;
+    which::which_in(name, Some(path), directory).ok()
 }
 
 /// Returns `PATH`, extended by the directories of servers that an ordinary user's `PATH` omits.
@@ -162,7 +177,8 @@ fn launch(subject: &Subject, image: Option<&ImageRoot>, place: &Place<'_>, actio
 
 /// Builds a command with the subject's environment, on top of that of the host.
 fn with_environment(subject: &Subject, place: &Place<'_>, argv: &[String]) -> Command {
-    let mut command = command(subject, argv);
+    let path = subject.environment.get("PATH").map_or_else(search_path, |path| place.fill(path).into());
+    let mut command = command_with_path(subject, argv, &path);
     command.envs(subject.environment.iter().map(|(name, value)| (name, place.fill(value))));
     command
 }
@@ -216,4 +232,28 @@ pub(crate) enum Start {
 /// Quotes a string as one shell word.
 fn quoted(word: &str) -> String {
     shlex::try_quote(word).map(std::borrow::Cow::into_owned).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    #[test]
+    fn a_program_is_found_in_the_given_path_and_keeps_its_name() {
+        let folder = tempfile::tempdir().unwrap();
+        for directory in ["data", "bin"] {
+            std::fs::create_dir(folder.path().join(directory)).unwrap();
+        }
+        std::fs::write(folder.path().join("data/server"), "").unwrap();
+        symlink("/bin/sh", folder.path().join("bin/server")).unwrap();
+        let mut subject = hearsay_plan::subject::load("etcd", folder.path()).unwrap();
+        subject.folder = folder.path().to_owned();
+
+        let argv = ["server", "-c", "echo $0 $PATH"].map(str::to_owned);
+        let mut command = command_with_path(&subject, &argv, "data:bin".as_ref());
+        assert_eq!(command.get_program(), folder.path().join("bin/server"));
+        assert_eq!(command.output().unwrap().stdout, b"server data:bin\n");
+    }
 }
