@@ -99,6 +99,8 @@ impl Nemesis<'_> {
         let fault = &self.fault(index).clone();
         let may_be_idle = self.plan.abilities().reports_status || fault.is_background();
         let may_be_idle = (may_be_idle && injected.bit != Some(false)) || fault.backup_age_ms().is_some();
+        // The faults of a round may be too brief for an effect. A failed command is not idle.
+        let is_brief = self.is_in_round(index) && !self.gaps.failed_maintenance.contains(&index);
         let spared_connections =
             fault.disrupts_connections() && injected.bit != Some(false) && healed.healed == Some(true) && !report.bit;
         let met_traffic = match fault {
@@ -125,9 +127,7 @@ impl Nemesis<'_> {
                 true => "skipped: no connection was established".to_owned(),
                 false => format!("skipped: too little traffic ({} replies, none affected)", healed.shown("replies")),
             };
-        } else if spared_connections
-            || (!report.bit && (self.is_in_round(index) || (may_be_idle && healed.met_no_activity())))
-        {
+        } else if spared_connections || (!report.bit && (is_brief || (may_be_idle && healed.met_no_activity()))) {
             self.gaps.idle_faults.push(index);
         }
     }
