@@ -23,6 +23,8 @@ pub(super) struct BareQuorums {
     rounds: u32,
     /// Whether the remaining rounds are omitted.
     is_over: bool,
+    /// Whether the clients have had the time to read after the last round that was not omitted.
+    has_read: bool,
 }
 
 impl Nemesis<'_> {
@@ -48,6 +50,19 @@ impl Nemesis<'_> {
             self.bare_quorums.rounds += u32::from(!self.bare_quorums.is_over);
         }
         self.bare_quorums.is_over && upcoming[0].step == FaultStep::Inject
+    }
+
+    /// Skips the `gap_ms` before a step of the fault at `index` if its round is omitted. The run never becomes shorter
+    /// than it would be if no round had waited.
+    pub(super) fn skip_omitted_gap(&mut self, index: usize, gap_ms: u64) {
+        if !self.bare_quorums.is_over || !self.is_in_round(index) {
+            return;
+        }
+        if self.bare_quorums.has_read {
+            let waited = self.delay().saturating_sub(self.bare_quorums.first_delay.unwrap_or(0));
+            self.shorten_by(waited.min(gap_ms * NS_PER_MS));
+        }
+        self.bare_quorums.has_read |= gap_ms >= BARE_QUORUM_SERVICE_MS;
     }
 
     /// Waits after a step of a round. The plan puts the next step `gap_ms` later.

@@ -39,7 +39,9 @@ impl Nemesis<'_> {
                 self.skip_for(index, Obstacle::Late)?;
             }
             let gap_ms = steps[..position].last().map_or(0, |previous| at_ms - previous.at_ms);
-            if has_run || self.ledger.obstacles.contains_key(&index) || self.omits_step(upcoming, gap_ms) {
+            let is_omitted = has_run || self.ledger.obstacles.contains_key(&index) || self.omits_step(upcoming, gap_ms);
+            self.skip_omitted_gap(index, gap_ms);
+            if is_omitted {
                 continue;
             }
 

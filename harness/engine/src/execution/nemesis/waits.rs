@@ -27,7 +27,7 @@ use hearsay_support::NS_PER_MS;
 
 use super::ledger::Obstacle;
 use super::{Nemesis, PlannedStep};
-use crate::execution::{Deadline, before};
+use crate::execution::{Deadline, Pace, before};
 use crate::record::{ProblemKind, RunOutcome};
 use crate::schedule::{list, recovery_limit};
 
@@ -299,6 +299,15 @@ impl Nemesis<'_> {
         self.waits.extension = self.waits.extension.max(extension);
         if let Some(pace) = self.environment.pace() {
             pace.extend_to(self.plan, extension);
+        }
+    }
+
+    /// Takes back a part of the extension, unless the operations have paused for it.
+    pub(super) fn shorten_by(&mut self, time: u64) {
+        let Some(mut pace) = self.environment.pace().map(Pace::state) else { return };
+        if pace.pause == 0 {
+            self.waits.extension = self.waits.extension.saturating_sub(time);
+            pace.extension = self.waits.extension;
         }
     }
 
