@@ -273,6 +273,11 @@ impl Plan {
         self.disk.size.unwrap_or(DiskSize::for_data(bytes))
     }
 
+    /// Returns whether the campaign may mean its disks to fill up, because it has chosen their size and its own load.
+    pub fn may_test_disk_size(&self) -> bool {
+        self.disk.size.is_some() && self.varied.is_empty()
+    }
+
     /// Returns a copy to which `change` is applied.
     #[must_use]
     pub fn changed(&self, change: impl FnOnce(&mut Plan)) -> Plan {

@@ -185,6 +185,10 @@ impl<T: Testbed> Cluster for LiveEnvironment<'_, T> {
         nanoseconds(self.monitor.extension(elapsed, Duration::from_nanos(limit)))
     }
 
+    fn disk_percent(&self) -> u64 {
+        self.testbed.disk_percent()
+    }
+
     async fn ended_early(&self) {
         until_ended_early(&mut self.stop.subscribe()).await;
     }

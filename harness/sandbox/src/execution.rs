@@ -196,7 +196,7 @@ async fn start_run_and_stop<S: System>(
     let exported = system.nodes().export_disks(directory);
     deaths.extend(std::iter::from_fn(|| watch.next_death()));
     facts.exits = report::exits(system.nodes(), &deaths, &running);
-    report::record_problems(system.nodes(), load_began, &mut facts, outcome);
+    report::record_problems(plan, system.nodes(), load_began, &mut facts, outcome);
     drop(reserved_space);
     let finished = environment.finish(facts);
 

@@ -65,6 +65,10 @@ impl<S: System> Testbed for ProcessTestbed<'_, S> {
         self.system.preload_client(plan)
     }
 
+    fn disk_percent(&self) -> u64 {
+        self.system.nodes().disk_percent()
+    }
+
     fn sync_disks(&self) -> HarnessResult<()> {
         self.system.nodes().sync_disks().map_err(|error| HarnessError(format!("{error:#}")))
     }

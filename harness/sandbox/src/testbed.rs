@@ -43,6 +43,9 @@ pub trait Testbed {
     /// Returns a new client for the preloaded keys of a subject.
     fn preload_client(&self, plan: &Plan) -> Option<Box<dyn PreloadClient + '_>>;
 
+    /// Returns the used percentage of the fullest disk.
+    fn disk_percent(&self) -> u64;
+
     /// Makes the contents of the nodes' disks durable.
     fn sync_disks(&self) -> HarnessResult<()>;
 

@@ -183,7 +183,7 @@ fn reserved_space(disk: &Arc<Disk>, _: &Path) {
                 assert fails(lambda: os.write(os.open('other', os.O_RDWR | os.O_CREAT), b'x')) == errno.ENOSPC\n\
                 assert os.write(fd, b'x' * (1 << 20)) == 1 << 20";
     python(&script(fill), &[path(disk)]);
-    assert!(disk.was_full());
+    assert!(disk.filled_at().is_some());
 }
 
 fn corrupted(disk: &Arc<Disk>, _: &Path) {

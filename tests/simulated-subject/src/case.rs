@@ -70,6 +70,8 @@ pub struct MachineBehavior {
     pub has_leaky_firewall: bool,
     /// The node on which triggers fire, and the time that each takes to fire.
     pub trigger: Option<(NodeId, Duration)>,
+    /// The number of stored writes at which a disk reports that it is full. It still takes further writes.
+    pub disk_writes: Option<u64>,
     /// The time after the start of the workload at which the user presses Ctrl-C.
     pub interrupted_at: Option<Duration>,
 }
@@ -147,7 +149,8 @@ impl Case {
         let stalls = Stalls { interval: milliseconds(random, 5_000..60_000), length: milliseconds(random, 10..10_000) };
         let stalls = random.random_ratio(1, 4).then_some(stalls);
 
-        let machine = MachineBehavior { stalls, ..MachineBehavior::default() };
+        let disk_writes = (bug.is_none() && seed.is_multiple_of(13)).then_some(1_000);
+        let machine = MachineBehavior { stalls, disk_writes, ..MachineBehavior::default() };
         let design = design.expect("every bug applies to some design");
         Case { seed, design, timing, keys, machine, bug, mishandling: None }
     }

@@ -25,7 +25,7 @@ const COMMAND_TIME: Duration = Duration::from_millis(700);
 
 /// The machine of the nodes.
 pub(crate) struct Machine {
-    behavior: MachineBehavior,
+    pub(crate) behavior: MachineBehavior,
     pub(crate) store: SharedStore,
     pub(crate) clients: ClientSide,
     began: Instant,

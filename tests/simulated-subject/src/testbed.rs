@@ -51,6 +51,13 @@ impl Testbed for Machine {
         self.clients.preload_client(plan, None)
     }
 
+    fn disk_percent(&self) -> u64 {
+        let Some(capacity) = self.behavior.disk_writes else { return 0 };
+        let store = self.store.lock();
+        let writes = store.ids().map(|node| store.node(node).disk.writes()).max().unwrap_or(0);
+        (writes as u64 * 100 / capacity).min(100)
+    }
+
     fn sync_disks(&self) -> HarnessResult<()> {
         let mut store = self.store.lock();
         for node in store.ids() {

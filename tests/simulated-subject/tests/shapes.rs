@@ -2,7 +2,7 @@
 
 use hearsay_engine::exit::Outcome::AsExpected;
 use hearsay_report::CoverageTally;
-use hearsay_simulated_subject::{Bug, BugChoice, Case, DataLoss, Design, Run, Score, Timing};
+use hearsay_simulated_subject::{Bug, BugChoice, Case, DataLoss, Design, MachineBehavior, Run, Score, Timing};
 
 use crate::cases::{Expect, milliseconds, period_ms, run, run_standard, with_bug};
 
@@ -28,6 +28,21 @@ fn ten_seeds_catch_the_bugs_that_the_plain_shape_cannot_provoke() {
         assert_eq!(run(1).expect(AsExpected).expect_text("shape: plain").effect, None, "{bug}");
         assert!((2..=10).map(run).any(|run| is_violation(&run) && run.effect.is_some()), "{bug}");
     }
+}
+
+#[test]
+fn a_standard_campaign_skips_writes_before_the_disks_are_full() {
+    let on_disks = |disk_writes| {
+        let machine = MachineBehavior { disk_writes: Some(disk_writes), ..MachineBehavior::default() };
+        run_standard(&Case { machine, ..brief(Design::default()) }, &[])
+    };
+    assert!(!on_disks(100_000).expect(AsExpected).text().contains("filling up"));
+
+    let run = on_disks(800);
+    run.expect(AsExpected).expect_text("because the disks were filling up");
+    let note = run.report.notes.iter().find(|note| note.contains("filling up")).unwrap();
+    let [skipped, due] = Vec::<u64>::from_iter(note.split(' ').flat_map(str::parse))[..] else { panic!("{note}") };
+    assert!(due > 1_000 && (400..800).contains(&(due - skipped)), "{note}");
 }
 
 #[test]
@@ -135,6 +150,31 @@ fn bare_quorums_wait_for_a_slow_start_and_end_early() {
         assert_eq!(run.text().contains(&format!("the bare quorums ended after round {rounds},")), rounds < 10);
         assert!(period_ms(outages[1]).count() as u64 >= start_ms + 1_000, "{}", run.text());
     }
+}
+
+#[test]
+fn a_command_that_fails_in_a_round_is_reported_with_its_error() {
+    let campaign = "workload: {register: {keys: 4, clients: 4, rate: 40}}\nphases: {warmup: 1s, faults: 26s, healed: 1s}\n\
+        faults: {between: 300ms, bare_quorums: 10, kinds: [crash: {nodes: one, for: 300ms, weight: 0},\n  \
+          custom: {name: flush, for: 1s, weight: 0}]}";
+    let run = run(&brief(Design { needs_operator: true, ..Design::default() }), campaign);
+    run.expect(AsExpected).expect_text("failed, which maintenance may do");
+    assert!(run.report.faults.iter().all(|fault| !fault.bit_evidence.contains("idle")), "{}", run.text());
+}
+
+#[test]
+fn omitted_bare_quorums_take_no_time() {
+    let campaign = "workload: {register: {keys: 4, clients: 4, rate: 40}}\nphases: {warmup: 1s, faults: 55s, healed: 1s}\n\
+        faults: {between: 300ms, bare_quorums: 20, kinds: [crash: {nodes: one, for: 300ms}]}";
+    let timing = Timing { start: milliseconds(6_000), ..Timing::default() };
+    let design = Design { has_local_reads: false, ..Design::with_leader() };
+    let run = run(&Case { design, timing, ..Case::default() }, campaign);
+
+    let faults = &run.expect(AsExpected).expect_text("the bare quorums ended after round").report.faults;
+    let rounds_end = faults.iter().filter(|it| it.id.starts_with('q')).filter_map(|it| it.to).max().unwrap();
+    let next_fault = faults.iter().filter(|it| it.id.starts_with('f')).filter_map(|it| it.from).min().unwrap();
+    // The last node needs 6 s to start, and the omitted rounds would take more than 20 s.
+    assert!((6_000..15_000).contains(&((next_fault - rounds_end) / 1_000_000)), "{}", run.text());
 }
 
 #[test]

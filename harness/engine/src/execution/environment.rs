@@ -49,6 +49,11 @@ pub trait Cluster {
         0
     }
 
+    /// Returns the used percentage of the fullest disk, or 0 if the disks have no size of their own.
+    fn disk_percent(&self) -> u64 {
+        0
+    }
+
     /// Completes when the run must end early. Otherwise it never completes.
     async fn ended_early(&self);
 

@@ -9,6 +9,7 @@
 
 pub mod client;
 pub(crate) mod deadline;
+mod disk_budget;
 pub(crate) mod environment;
 mod final_state;
 mod half_connected;
@@ -27,7 +28,7 @@ use std::cell::Cell;
 use std::pin::pin;
 use std::time::Duration;
 
-use futures::future::{FutureExt, LocalBoxFuture, OptionFuture, join, join3, select};
+use futures::future::{FutureExt, LocalBoxFuture, OptionFuture, join3, select};
 use hearsay_checkers::Phase;
 
 use hearsay_faults::{HarnessError, HarnessResult};
@@ -241,8 +242,13 @@ impl<'a> Execution<'a> {
         let give_up = |stage| if let Stage::Recovered(_) = stage { stage } else { Stage::Failed };
         let faults = self.execute_faults(&mut nemesis).inspect(|_| self.stage.update(give_up));
         let load = join3(faults, self.environment.clients(), self.time_load(observer));
-        let load =
-            alongside(join(spares::admit_spares(self.context()), pending_work::watch_hints(self.context())), load);
+        let context = self.context();
+        let watches = join3(
+            spares::admit_spares(context),
+            pending_work::watch_hints(context),
+            disk_budget::ration_writes(context),
+        );
+        let load = alongside(watches, load);
         let ((faults, unstarted, load_stopped), polled) = match observer {
             Some(observer) => observer.during(load).await,
             None => (load.await, Ok(())),
@@ -251,6 +257,7 @@ impl<'a> Execution<'a> {
         let recovered_at = if let Stage::Recovered(at) = self.stage.get() { Some(at) } else { None };
         outcome.phases = phases_until(nemesis.warmup_end(), recovered_at, self.now());
         outcome.notes.extend(self.environment.failover().map(Failover::note));
+        outcome.notes.extend(self.environment.pace().and_then(|pace| pace.state().ration.note()));
         nemesis.record(outcome, load_stopped);
         let overtime = Some(self.overtime.get()).filter(|time| *time >= SECOND).map(seconds);
         outcome.notes.extend(

@@ -255,9 +255,14 @@ impl Disk {
         self.remount_after(|state| state.volume.roll_back(tree))
     }
 
-    /// Returns whether a process ever ran out of space, other than through an injected fault.
-    pub fn was_full(&self) -> bool {
-        self.shared.lock().volume.was_full()
+    /// Returns the first time at which a process ran out of space, other than through an injected fault.
+    pub fn filled_at(&self) -> Option<std::time::Instant> {
+        self.shared.lock().volume.filled_at
+    }
+
+    /// Returns the percentage of the capacity that is in use.
+    pub(crate) fn used_percent(&self) -> u64 {
+        self.shared.lock().volume.used_percent()
     }
 
     /// Returns the first time at which the disk refused bytes that were already readable in the page cache.

@@ -19,7 +19,17 @@ impl Nodes {
 
     /// Returns the nodes that ran out of disk space at some point.
     pub fn full_disks(&self) -> Vec<NodeId> {
-        self.served_disks().filter(|(_, disk)| disk.was_full()).map(|(node, _)| node).collect()
+        self.served_disks().filter(|(_, disk)| disk.filled_at().is_some()).map(|(node, _)| node).collect()
+    }
+
+    /// Returns the first time at which a node ran out of disk space without a fault, and that node.
+    pub(super) fn first_full_disk(&self) -> Option<(std::time::Instant, NodeId)> {
+        self.served_disks().filter_map(|(node, disk)| Some((disk.filled_at()?, node))).min()
+    }
+
+    /// Returns the used percentage of the fullest disk, or 0 if the disks are plain directories.
+    pub(crate) fn disk_percent(&self) -> u64 {
+        self.served_disks().map(|(_, disk)| disk.used_percent()).max().unwrap_or(0)
     }
 
     /// Returns the first time at which a node could read the bytes of a write that its disk refused, and that node.

@@ -1,4 +1,4 @@
-//! Adds exits, restarts, failed launches, forced kills, failed sidecars and ineffective syncs to a run's results.
+//! Adds exits, restarts, failed launches, forced kills, full disks, failed sidecars and ineffective syncs to a run's results.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -7,6 +7,7 @@ use hearsay_core::NodeId;
 use hearsay_engine::facts::{CrashLog, Exit, Facts, Incident};
 use hearsay_engine::report::{Problem, ProblemKind};
 use hearsay_engine::{Fact, RunOutcome};
+use hearsay_plan::Plan;
 
 use super::{NodeDied, Nodes};
 use crate::overload::nanoseconds;
@@ -33,7 +34,13 @@ pub(crate) fn exits(nodes: &Nodes, deaths: &[NodeDied], stopped: &[NodeId]) -> V
 }
 
 /// Adds what went wrong on the nodes' machines to `facts`, and reports all facts as problems.
-pub(crate) fn record_problems(nodes: &Nodes, load_began: Option<Instant>, facts: &mut Facts, outcome: &mut RunOutcome) {
+pub(crate) fn record_problems(
+    plan: &Plan,
+    nodes: &Nodes,
+    load_began: Option<Instant>,
+    facts: &mut Facts,
+    outcome: &mut RunOutcome,
+) {
     let in_run = |time: Instant| load_began.map(|began| nanoseconds(time.saturating_duration_since(began)));
     let dated = |fact: Fact, time: Instant| {
         let mut incident = Incident::from(fact);
@@ -57,6 +64,9 @@ pub(crate) fn record_problems(nodes: &Nodes, load_began: Option<Instant>, facts:
     facts
         .incidents
         .extend(nodes.first_exposed_write().map(|(time, node)| dated(Fact::RefusedWriteExposed(node), time)));
+    if !plan.may_test_disk_size() {
+        facts.incidents.extend(nodes.first_full_disk().map(|(time, node)| dated(Fact::DiskFilled(node), time)));
+    }
     for exit in &facts.exits {
         let time = exit.node.and_then(|node| in_run(nodes.circumstances(node).exited_at?));
         outcome.problems.push(Problem { time, ..Problem::new(ProblemKind::NodeDied, &exit.message) });

@@ -3,6 +3,7 @@
 mod blame;
 mod dynamo;
 mod evidence;
+mod full_disks;
 mod gossip;
 mod memory;
 mod preload;

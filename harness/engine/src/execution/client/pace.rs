@@ -17,6 +17,7 @@ use hearsay_support::NS_PER_MS;
 
 use super::revisits::Revisits;
 use super::schedule::Due;
+use crate::execution::disk_budget::WriteRation;
 use crate::record::Service;
 
 /// The interval at which a client without operations asks for more.
@@ -58,6 +59,7 @@ pub(crate) struct PaceState {
     pub(crate) unready: BTreeSet<NodeId>,
     pub(crate) servers: Vec<NodeId>,
     pub(crate) revisits: Revisits,
+    pub(crate) ration: WriteRation,
     /// The elements or amounts of the adds whose outcome is unknown.
     pub(crate) indeterminate_adds: BTreeSet<u64>,
     pub(crate) open_operations: u64,

@@ -4,6 +4,7 @@
 //! - An operation that completes as `info` retires the process number. As in Jepsen, the client
 //!   continues under its previous number plus the number of client slots.
 //! - An operation that is more overdue than the workload allows is skipped and counted.
+//! - A write is also skipped if the nodes' disks would not last otherwise.
 
 use std::collections::VecDeque;
 
@@ -116,6 +117,11 @@ impl Schedule {
                 continue;
             }
             if let Some((pace, _)) = &mut pace {
+                if !matches!(operation.action, Action::Read { .. } | Action::Scan { .. })
+                    && pace.ration.withholds_write()
+                {
+                    continue;
+                }
                 if self.step.is_none() {
                     pace.revisits.redirect(&mut self.past_reads, &mut operation, now);
                 }

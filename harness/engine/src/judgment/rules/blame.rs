@@ -94,8 +94,7 @@ fn onset(run: &Run<'_>, incident: &Incident) -> Option<u64> {
         run.case.faults.iter().filter(|window| {
             run.plan.zip(planned(&window.id)).is_none_or(|(plan, it)| may_stop_nodes(plan, &it.fault))
         });
-    let first_stop =
-        if incident.cause == Cause::RefusedWriteExposed { None } else { stops.map(|window| window.from).min() };
+    let first_stop = if incident.cause == Cause::DiskOverflowed { None } else { stops.map(|window| window.from).min() };
     let has_no_stop = incident.cause == Cause::SyncNotHonored && run.plan.is_some() && !run.case.phases.is_empty();
     incident.time.or(first_stop).or((!has_no_stop).then_some(0))
 }

@@ -98,8 +98,9 @@ pub const RULES: &[Rule] = &[
     rule("forced-kill", WithdrawsFailure, Blame(Cause::KilledAtStop),
         "A fault killed a node after `stop_timeout`. A violation before that kill remains, unless it is one of \
         `preload`, which is checked only at the end."),
-    rule("disk-overflow", WithdrawsFailure, Blame(Cause::RefusedWriteExposed),
-        "A full disk refused a write whose bytes were already readable. A violation before that write remains."),
+    rule("disk-overflow", WithdrawsFailure, Blame(Cause::DiskOverflowed),
+        "A full disk refused a write whose bytes were already readable, or a disk filled up without a fault. The latter \
+        counts only in a standard campaign, or without `disk.size`. A violation before that time remains."),
     rule("harness-failure", WithdrawsFailure, Blame(Cause::HarnessFailed),
         "The store was full, or a node's program never ran. Wrong results and missing data remain."),
     rule("interruption", WithdrawsFailure, Blame(Cause::Interrupted),

@@ -22,6 +22,8 @@ pub enum Fact {
     SyncNotHonored(String),
     /// The disk of this node refused a write whose bytes were already readable.
     RefusedWriteExposed(NodeId),
+    /// The disk of this node filled up without a fault, although the test did not ask for that.
+    DiskFilled(NodeId),
 }
 
 /// A cause of failures for which the system under test is not responsible.
@@ -30,7 +32,8 @@ pub enum Fact {
 pub(crate) enum Cause {
     SyncNotHonored,
     KilledAtStop,
-    RefusedWriteExposed,
+    #[serde(rename = "refused-write-exposed")]
+    DiskOverflowed,
     /// The store was full, or a node could not be launched.
     HarnessFailed,
     /// A signal or an error of the harness may have ended the run early.
@@ -51,7 +54,7 @@ impl Cause {
     /// Returns whether the harness may have damaged data. That can only break a model, so it
     /// casts doubt on expected violations too, and none on a pass.
     pub(crate) fn loses_data(self) -> bool {
-        matches!(self, Cause::SyncNotHonored | Cause::KilledAtStop | Cause::RefusedWriteExposed)
+        matches!(self, Cause::SyncNotHonored | Cause::KilledAtStop | Cause::DiskOverflowed)
     }
 }
 
@@ -76,8 +79,12 @@ impl From<Fact> for Incident {
             }
             Fact::RefusedWriteExposed(node) => {
                 let risk = "a refused write may have stayed readable in the page cache; raise the disk's `size`";
-                (Cause::RefusedWriteExposed, format!("the disk of {node} overflowed: {risk}"))
+                (Cause::DiskOverflowed, format!("the disk of {node} overflowed: {risk}"))
             }
+            Fact::DiskFilled(node) => (
+                Cause::DiskOverflowed,
+                format!("the disk of {node} filled up: it is held in memory; raise `disk.size`"),
+            ),
             Fact::StoreFull(details) => (Cause::HarnessFailed, format!("the store is full: {details}")),
             Fact::NotLaunched(details) => (Cause::HarnessFailed, format!("a node could not be launched: {details}")),
             Fact::SyncNotHonored(details) => (Cause::SyncNotHonored, details),

@@ -211,7 +211,7 @@ impl Volume {
             durable: tree,
             next_ino: self.next_ino,
             next_handle: self.next_handle,
-            was_full: self.was_full,
+            filled_at: self.filled_at,
             exposed_refused_bytes: self.exposed_refused_bytes,
             is_forced_full: self.is_forced_full,
             refused: self.refused,

@@ -64,7 +64,9 @@ impl Volume {
         let space = self.space();
         let reserve = (2 * space.total).saturating_sub(self.allocated_pages).max(space.free);
         let fits = self.file(ino)?.allocated().missing(pages_touched(&range)) <= space.free;
-        self.was_full |= !fits;
+        if !fits {
+            self.filled_at.get_or_insert_with(Instant::now);
+        }
         let accepted = if fits && !self.is_forbidden(ino, &range)? { bytes } else { &bytes[..visible] };
         let written = self.store(ino, offset, accepted, reserve);
         if written.unwrap_or(0) < visible {

@@ -129,8 +129,8 @@ pub(super) struct Volume {
     retained_pages: u64,
     /// Whether a writeback failed since the last `syncfs`.
     has_unreported_error: bool,
-    /// Whether a process ran out of space at a time when no `full-disk` fault was active.
-    was_full: bool,
+    /// The first time at which a process ran out of space while no `full-disk` fault was active.
+    pub(super) filled_at: Option<Instant>,
     /// The first time at which the disk refused bytes that were already readable in the page cache.
     pub(super) exposed_refused_bytes: Option<Instant>,
     /// Whether a `full-disk` fault is active.
@@ -160,7 +160,7 @@ impl Volume {
             allocated_pages: 0,
             retained_pages: 0,
             has_unreported_error: false,
-            was_full: false,
+            filled_at: None,
             exposed_refused_bytes: None,
             is_forced_full: false,
             refused: 0,
@@ -172,8 +172,10 @@ impl Volume {
         &self.cached
     }
 
-    pub(super) fn was_full(&self) -> bool {
-        self.was_full
+    /// Returns the used percentage of the pages or of the inodes, whichever is higher.
+    pub(super) fn used_percent(&self) -> u64 {
+        let percent = |Capacity { total, free }| (total - free) * 100 / total.max(1);
+        percent(self.space()).max(percent(self.inodes()))
     }
 
     /// Returns the capacity in pages.
@@ -292,7 +294,9 @@ impl Volume {
 
     /// Counts an operation that failed for lack of space, and returns its error.
     fn no_space(&mut self) -> Errno {
-        self.was_full |= !self.is_forced_full;
+        if !self.is_forced_full {
+            self.filled_at.get_or_insert_with(Instant::now);
+        }
         self.refused += 1;
         Errno::ENOSPC
     }

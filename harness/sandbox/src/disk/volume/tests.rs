@@ -309,7 +309,8 @@ fn reserved_space_stays_writable_on_a_full_disk() {
     assert_eq!(volume.allocate(other, 0, 3 * PAGE_BYTES, RESERVE), Err(Errno::ENOSPC));
     assert_eq!(volume.write(other, 0, &[1; 3 * PAGE]), Ok(2 * PAGE));
     assert_eq!(volume.write(other, 2 * PAGE_BYTES, b"x"), Err(Errno::ENOSPC));
-    assert!(volume.was_full());
+    assert!(volume.filled_at.is_some());
+    assert_eq!(volume.used_percent(), 100);
     assert_eq!(volume.write(reserved, 0, &[1; 6 * PAGE]), Ok(6 * PAGE));
     volume.allocate(reserved, 0, PAGE_BYTES, Allocation::PunchHole).unwrap();
     assert_eq!(volume.space().free, 1);
@@ -327,7 +328,7 @@ fn a_full_disk_fault_refuses_all_writes_outside_reserved_space() {
     assert_eq!(volume.write(plain, 0, b"new"), Err(Errno::ENOSPC));
     assert_eq!(volume.write(reserved, 0, b"new"), Ok(3));
     assert_eq!(volume.write_mapped(plain, 0, b"new"), Ok(3));
-    assert!(!volume.was_full());
+    assert!(volume.filled_at.is_none());
     assert_eq!(volume.force_full(false), 1);
     assert_eq!(volume.write(plain, 0, b"new"), Ok(3));
 }
