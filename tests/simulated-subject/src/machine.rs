@@ -1,6 +1,6 @@
 //! Implements the fault primitives for the model store.
 
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
 
@@ -38,6 +38,10 @@ pub(crate) struct Machine {
     clock_offsets: RefCell<BTreeMap<NodeId, i64>>,
     /// The nodes that were down when each trigger was armed.
     pub(crate) down_when_armed: RefCell<Vec<Vec<NodeId>>>,
+    /// The time at which the current trigger was armed, unless the run has begun to wait for it.
+    unawaited_since: Cell<Option<u64>>,
+    /// The total time of the triggers for which the run never waited.
+    pub(crate) abandoned_time: Cell<Duration>,
 }
 
 impl Machine {
@@ -52,6 +56,8 @@ impl Machine {
             backups: RefCell::default(),
             clock_offsets: RefCell::default(),
             down_when_armed: RefCell::default(),
+            unawaited_since: Cell::default(),
+            abandoned_time: Cell::default(),
         }
     }
 
@@ -91,10 +97,18 @@ impl Primitives for Machine {
 
     fn arm(&self, _trigger: &Trigger) -> HarnessResult<()> {
         self.down_when_armed.borrow_mut().push(self.down_nodes());
+        self.unawaited_since.set(Some(self.now()));
         Ok(())
     }
 
+    fn disarm(&self) {
+        if let Some(since) = self.unawaited_since.take() {
+            self.abandoned_time.update(|time| time + Duration::from_nanos(self.now() - since));
+        }
+    }
+
     async fn firing(&self) -> (NodeId, Event) {
+        self.unawaited_since.take();
         let Some((node, delay)) = self.behavior.trigger else { return pending().await };
         tokio::time::sleep(delay).await;
         (node, Event::Log("ready".to_owned()))

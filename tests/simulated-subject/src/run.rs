@@ -81,6 +81,8 @@ pub struct Run {
     pub down_at_end: Vec<NodeId>,
     /// The nodes that were down when each trigger was armed.
     pub down_when_armed: Vec<Vec<NodeId>>,
+    /// The time for which triggers were armed although the run never waited for them. A real trigger would block a node.
+    pub abandoned_time: Duration,
 }
 
 /// Returns the plan that `hearsay run` makes for a campaign or a subject file. `settings` are the values of `--set`.
@@ -173,6 +175,7 @@ impl Case {
             duration: Duration::from_nanos(machine.now()),
             down_at_end: machine.down_nodes(),
             down_when_armed: machine.down_when_armed.take(),
+            abandoned_time: machine.abandoned_time.get(),
         })
     }
 

@@ -154,7 +154,7 @@ fn bare_quorums_wait_for_a_slow_start_and_end_early() {
 
 #[test]
 fn a_command_that_fails_in_a_round_is_reported_with_its_error() {
-    let campaign = "workload: {register: {keys: 4, clients: 4, rate: 40}}\nphases: {warmup: 1s, faults: 26s, healed: 1s}\n\
+    let campaign = "workload: {register: {keys: 4, clients: 4, rate: 40}}\nphases: {warmup: 1s, faults: 28s, healed: 1s}\n\
         faults: {between: 300ms, bare_quorums: 10, kinds: [crash: {nodes: one, for: 300ms, weight: 0},\n  \
           custom: {name: flush, for: 1s, weight: 0}]}";
     let run = run(&brief(Design { needs_operator: true, ..Design::default() }), campaign);
@@ -163,7 +163,7 @@ fn a_command_that_fails_in_a_round_is_reported_with_its_error() {
 }
 
 #[test]
-fn omitted_bare_quorums_take_no_time() {
+fn omitted_bare_quorums_take_no_time_and_leave_no_trigger_armed() {
     let campaign = "workload: {register: {keys: 4, clients: 4, rate: 40}}\nphases: {warmup: 1s, faults: 55s, healed: 1s}\n\
         faults: {between: 300ms, bare_quorums: 20, kinds: [crash: {nodes: one, for: 300ms}]}";
     let timing = Timing { start: milliseconds(6_000), ..Timing::default() };
@@ -175,6 +175,7 @@ fn omitted_bare_quorums_take_no_time() {
     let next_fault = faults.iter().filter(|it| it.id.starts_with('f')).filter_map(|it| it.from).min().unwrap();
     // The last node needs 6 s to start, and the omitted rounds would take more than 20 s.
     assert!((6_000..15_000).contains(&((next_fault - rounds_end) / 1_000_000)), "{}", run.text());
+    assert_eq!(run.abandoned_time, milliseconds(0));
 }
 
 #[test]

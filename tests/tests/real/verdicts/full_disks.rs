@@ -20,6 +20,8 @@ fn the_default_size_of_a_disk_causes_no_violation() {
         );
 
         let rest = format!("subject: subject.yaml\n{disk}");
-        run(&place, "read: x ; run: touch begin ; wait: 30s", &rest, "").expect_code(code).expect_output(text);
+        run(&place, "read: {key: x, returns: null} ; run: touch begin ; wait: 30s", &rest, "")
+            .expect_code(code)
+            .expect_output(text);
     }
 }

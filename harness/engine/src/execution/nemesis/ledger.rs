@@ -86,6 +86,7 @@ impl Nemesis<'_> {
     /// Skips a fault that the schedule cannot reach.
     pub(super) fn skip_for(&mut self, index: usize, obstacle: Obstacle) -> HarnessResult<()> {
         let reason = format!("skipped: {obstacle}");
+        self.abandon_trigger(index);
         self.ledger.obstacles.insert(index, obstacle);
         self.skip(index, reason, None)
     }

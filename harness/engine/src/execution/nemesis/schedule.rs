@@ -35,13 +35,13 @@ impl Nemesis<'_> {
             // An interruption has already run with its command.
             let has_run = step == FaultStep::Inject && self.ledger.reports.contains_key(&index);
             if step == FaultStep::Inject && !has_run && self.is_too_late(index) {
-                self.disarm();
                 self.skip_for(index, Obstacle::Late)?;
             }
             let gap_ms = steps[..position].last().map_or(0, |previous| at_ms - previous.at_ms);
             let is_omitted = has_run || self.ledger.obstacles.contains_key(&index) || self.omits_step(upcoming, gap_ms);
             self.skip_omitted_gap(index, gap_ms);
             if is_omitted {
+                self.abandon_trigger(index);
                 continue;
             }
 

@@ -94,6 +94,14 @@ impl Nemesis<'_> {
         }
     }
 
+    /// Disarms the trigger of a fault that will not be injected. The previous step may have armed it, and it would hold
+    /// a node's disk operation until the next fault.
+    pub(super) fn abandon_trigger(&mut self, index: usize) {
+        if self.triggers.armed == Some(index) {
+            self.disarm();
+        }
+    }
+
     /// Waits for the trigger of a fault, and moves the fault to the node on which it fired. Returns
     /// whether the fault is due.
     pub(super) async fn await_trigger(&mut self, index: usize) -> HarnessResult<bool> {
